@@ -249,6 +249,7 @@ sim_batches = {
     'cli/overview.cc',
     'cli/pool.cc',
     'cli/process_clock.cc',
+    'cli/program_date.cc',
     'cli/process_host.cc',
     'cli/process_program.cc',
     'cli/process_sockets.cc',
@@ -319,9 +320,17 @@ sim_parts += static_library(
 # sanitizers, profiling or C++ runtime.
 clock_library = custom_target(
   'quorate-clock.so',
-  input: ['preload/alarms.cc', 'preload/clocks.cc', 'preload/descriptors.cc', 'preload/locks.cc', 'preload/timed_wait.cc'],
+  input: [
+    'preload/alarms.cc',
+    'preload/clocks.cc',
+    'preload/descriptors.cc',
+    'preload/files.cc',
+    'preload/locks.cc',
+    'preload/outsiders.cc',
+    'preload/timed_wait.cc',
+  ],
   output: 'quorate-clock.so',
-  depend_files: ['preload/clock_page.h', 'preload/timed_wait.h'],
+  depend_files: ['preload/alarms.h', 'preload/clock_page.h', 'preload/files.h', 'preload/outsiders.h', 'preload/timed_wait.h'],
   command: [
     cpp.cmd_array(),
     ['-std=c++20', '-O2', '-Wall', '-Wextra', '-U_FORTIFY_SOURCE', '-fno-exceptions', '-fno-rtti', '-fPIC', '-shared', '-s'],

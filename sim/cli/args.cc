@@ -5,6 +5,7 @@
 #include <limits>
 #include <string_view>
 
+#include "sim/cli/program_date.h"
 #include "sim/scenario/nearest.h"
 #include "sim/scenario/text.h"
 
@@ -154,6 +155,8 @@ RunArgs ParseTest(SubcommandReader& in) {
   RunArgs args;
   args.shrink_s = kDefaultShrinkSeconds;
   std::uint64_t clients = 0;
+  std::string date;
+  in.Add({{"--date", &date}});
   in.Add({{"--client", &args.programs.client, kNotEmpty},
           {"--clients", &clients, 1, kMaxProgramClients},
           {"--setup", &args.programs.setup, kNotEmpty},
@@ -170,6 +173,10 @@ RunArgs ParseTest(SubcommandReader& in) {
     in.Require(!path.ends_with(".py") && !path.ends_with(".js") && !path.ends_with(".sh"), path,
                "is not a scenario; put a command and its arguments in quotes");
   }
+  args.programs.date_ms = ParseProgramDate(date);
+  in.Require(
+      args.programs.date_ms || !in.Has("--date"), "--date",
+      "must be now, or a UTC date from 2000 to 2099 like 2030-12-31 or 2030-12-31T23:59:30Z");
   if (args.paths.empty() && args.example.empty()) args.example = "application";
   return args;
 }

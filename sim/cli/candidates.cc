@@ -302,12 +302,14 @@ std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>
     if (record.how.empty()) return Continue::kNo;
     absl::StatusOr<RunConfig> recorded = ReadResolved(record.how);
     if (recorded.ok()) found->steps = std::move(recorded->script->programs.steps);
+    if (recorded.ok()) found->epoch_ms = recorded->programs.epoch_ms;
     return Continue::kNo;
   };
   RunThem(candidates.size(), Until(search_until_, candidates.size()), std::move(work));
   if (found) {
     RunConfig smaller = candidates[found->place];
     smaller.script->programs.steps = found->steps;
+    smaller.script->programs.epoch_ms = found->epoch_ms;
     progress_.size = SizeOf(smaller, found->failure.events);
     Keep(smaller, found->failure);
   }

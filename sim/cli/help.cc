@@ -48,6 +48,8 @@ replay without the programs.
   --kill            kill clients just before or after a command, and start them again
   --concurrent      a seed need not repeat; automatic for a run with etcd, or with commands in flight at once
   --real-time       pace the run by real time, for Go and static programs; automatic if they use etcd
+  --date DATE       when the programs start, like 2030-12-31T23:59:30Z, or now: the real date of each run (default: the
+                    real date of the suite's start, or that of a recorded run; now for Go and static programs)
   --no-preload      leave the programs' clocks and random bytes alone
   --program-timeout S   a program hangs after S seconds of real time without a command (default 10)
   --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,

@@ -8,8 +8,9 @@
 #include <cstdlib>
 #include <span>
 
+#include "absl/strings/match.h"
+#include "engine/base/time.h"
 #include "sim/cli/embedded_files.h"
-#include "sim/machine/sim_clock.h"
 #include "sim/preload/clock_page.h"
 #include "sim/scenario/text.h"
 
@@ -45,23 +46,47 @@ void InterruptThread(pid_t process, pid_t thread) {
   syscall(SYS_rt_tgsigqueueinfo, process, thread, kClockSignal, &info);
 }
 
+// nullptr: it has failed.
+template <class Page>
+Page* MapNewPage(const Fd& file) {
+  if (ftruncate(file.get(), sizeof(Page)) != 0) return nullptr;
+  void* const memory =
+      mmap(nullptr, sizeof(Page), PROT_READ | PROT_WRITE, MAP_SHARED, file.get(), 0);
+  return memory == MAP_FAILED ? nullptr : static_cast<Page*>(memory);
+}
+
+std::int64_t ReadRealClock(clockid_t clock) {
+  timespec now = {};
+  clock_gettime(clock, &now);
+  return Seconds(now.tv_sec).ns + now.tv_nsec;
+}
+
 }  // namespace
 
+RunClock::RunClock(std::int64_t epoch_ms)
+    : file_(memfd_create("quorate-run-page", MFD_CLOEXEC)), page_(MapNewPage<RunPage>(file_)) {
+  if (page_ == nullptr) return;
+  page_->wall_start_ns = Milliseconds(epoch_ms).ns;
+  page_->real_start_ns = ReadRealClock(CLOCK_REALTIME_COARSE);
+}
+
+RunClock::~RunClock() {
+  if (page_ != nullptr) munmap(page_, sizeof(RunPage));
+}
+
+bool RunClock::has_listeners() const { return page_ != nullptr && page_->has_listeners; }
+
+ProcessClock::ProcessClock(const RunClock& run)
+    : run_(run), file_(memfd_create(kMapping, MFD_CLOEXEC)), page_(MapNewPage<ClockPage>(file_)) {}
+
 absl::StatusOr<std::unique_ptr<ProcessClock>> ProcessClock::Make(
-    std::uint64_t random_seed, std::array<std::uint16_t, 2> ports) {
-  std::unique_ptr<ProcessClock> clock(new ProcessClock());
-  clock->file_ = Fd(memfd_create(kMapping, MFD_CLOEXEC));
-  void* const memory = ftruncate(clock->file_.get(), sizeof(ClockPage)) == 0
-                           ? mmap(nullptr, sizeof(ClockPage), PROT_READ | PROT_WRITE, MAP_SHARED,
-                                  clock->file_.get(), 0)
-                           : MAP_FAILED;
-  if (memory != MAP_FAILED) clock->page_ = static_cast<ClockPage*>(memory);
-  if (clock->page_ == nullptr || !ClockLibraryFile().is_open())
+    const RunClock& run, std::uint64_t random_seed, std::array<std::uint16_t, 2> ports) {
+  std::unique_ptr<ProcessClock> clock(new ProcessClock(run));
+  if (run.page_ == nullptr || clock->page_ == nullptr || !ClockLibraryFile().is_open())
     return absl::UnavailableError(
         "cannot create a file in memory for the clock library; try --no-preload");
-  clock->page_->wall_start_ns = SimClock().At(0).wall.ns;
   clock->page_->random_seed = random_seed;
-  clock->page_->ports = ports;
+  for (const std::uint16_t port : ports) run.page_->listeners[port] = true;
   return clock;
 }
 
@@ -77,29 +102,49 @@ void ProcessClock::AddTo(SupervisedProcess::Environment& environment) const {
   append("LD_PRELOAD", PathOfDescriptor(ClockLibraryFile()));
   // Otherwise a program with AddressSanitizer refuses to start.
   append("ASAN_OPTIONS", "verify_asan_link_order=0");
+  environment.emplace_back(kRunPageVariable, PathOfDescriptor(run_.file_));
   environment.emplace_back(kClockPageVariable, PathOfDescriptor(file_));
 }
 
-void ProcessClock::SetTime(std::int64_t now_ns) { page_->now_ns = now_ns; }
+void ProcessClock::SetTime(std::int64_t now_ns) {
+  RunPage& run = *run_.page_;
+  run.now_ns = now_ns;
+  if (lead_ns_ > 0)
+    run.last_reading_ns = std::max<std::int64_t>(run.last_reading_ns, now_ns + lead_ns_);
+}
+
+void ProcessClock::OnCommand(const std::vector<std::string>& arguments) {
+  const bool sleeps = !arguments.empty() && absl::EqualsIgnoreCase(arguments[0], "SIM.SLEEP");
+  lead_ns_ = sleeps ? run_.page_->last_reading_ns - run_.page_->now_ns : 0;
+}
+
+bool ProcessClock::AwaitsOutsider(std::chrono::nanoseconds limit) const {
+  std::uint64_t awaited = 0;
+  for (const ClockTimer& timer : UsedTimersOf(*page_)) awaited |= timer.outsiders;
+  const std::int64_t since_ns = ReadRealClock(CLOCK_MONOTONIC) - limit.count();
+  for (std::size_t i = 0; i < page_->outsiders.size(); ++i) {
+    if ((awaited >> i & 1) != 0 && page_->outsiders[i].traffic_ns > since_ns) return true;
+  }
+  return false;
+}
 
 bool ProcessClock::has_other_peers() const { return page_->has_other_peers; }
 
 ProcessClock::Timers ProcessClock::timers() const {
   Timers found;
-  const std::int64_t now_ns = page_->now_ns;
+  const std::int64_t now_ns = run_.page_->now_ns;
   for (const ClockTimer& timer : UsedTimersOf(*page_)) {
     const std::int64_t at = timer.deadline_ns;
     if (at <= 0 || at > now_ns + kMaxTimerDistance.ns) continue;
     found.first_ns = std::min(found.first_ns.value_or(at), at);
     if (timer.since_ns == now_ns)
       found.first_set_now_ns = std::min(found.first_set_now_ns.value_or(at), at);
-    found.awaits_descriptor |= timer.awaits_descriptor;
   }
   return found;
 }
 
 bool ProcessClock::has_due_timer() const {
-  return timers().first_ns.value_or(kNoDeadline) <= page_->now_ns;
+  return timers().first_ns.value_or(kNoDeadline) <= run_.page_->now_ns;
 }
 
 bool ProcessClock::Fire(const ProcessTree::Look& look) {
@@ -109,12 +154,17 @@ bool ProcessClock::Fire(const ProcessTree::Look& look) {
   for (ClockTimer& timer : UsedTimersOf(*page_)) {
     const auto thread = look.threads.find(timer.thread);
     const bool is_gone = thread == look.threads.end();
-    const bool is_due = !is_gone && timer.deadline_ns > 0 && timer.deadline_ns <= page_->now_ns;
+    const bool is_due =
+        !is_gone && timer.deadline_ns > 0 && timer.deadline_ns <= run_.page_->now_ns;
     if (is_due) due.insert(*thread);
     has_fired |= is_due;
     // A thread that still runs may miss the signal, and gets another one.
-    if (look.is_idle && (is_gone || is_due)) timer.deadline_ns = 0;
-    if (look.is_idle && is_gone) timer.thread = 0;
+    if (look.is_idle && is_due) timer.deadline_ns = 0;
+    if (look.is_idle && is_gone) timer.Free();
+  }
+  for (ClockAlarm& alarm : page_->alarms) {
+    if (look.is_idle && alarm.process != 0 && !look.threads.contains(alarm.process))
+      alarm.process = 0;
   }
   for (const auto& [thread, process] : due) InterruptThread(process, thread);
   return has_fired;

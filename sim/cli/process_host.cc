@@ -44,7 +44,8 @@ absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command
   std::unique_ptr<ProcessClock> clock;
   if (!commands_.has_real_clock && ProcessTree::IsSupported()) {
     auto made = ProcessClock::Make(
-        Prf(config_.seed, NameKey("program.random"), number, program.restarts), sockets->ports());
+        run_clock_, Prf(config_.seed, NameKey("program.random"), number, program.restarts),
+        sockets->ports());
     if (!made.ok()) return made.status();
     clock = *std::move(made);
     clock->SetTime(now_ns_);

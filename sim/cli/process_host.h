@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "sim/cli/process_clock.h"
 #include "sim/client/program_host.h"
 #include "sim/scenario/config.h"
 
@@ -38,6 +39,7 @@ class ProcessHost final : public ProgramHost {
 
   const ProgramCommands& commands_;
   const ProgramsConfig& config_;
+  const RunClock run_clock_{config_.epoch_ms};
   const std::string directory_;
   std::map<std::uint32_t, Program> programs_;
   std::int64_t now_ns_ = 0;

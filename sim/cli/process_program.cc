@@ -18,8 +18,6 @@ constexpr std::chrono::microseconds kFirstPollInterval{60};
 constexpr std::chrono::milliseconds kMaxPollInterval{5};
 // For further commands of a program whose threads the library does not control.
 constexpr std::chrono::milliseconds kMaxSettlingOnRealClock{20};
-// For a reply from something other than the simulator, before a timeout may fire.
-constexpr std::chrono::seconds kMaxWaitForOtherPeers{1};
 constexpr std::chrono::milliseconds kPaceTick{2};
 constexpr std::chrono::milliseconds kMaxPaceLag{20};
 // Without a step, a program may use this many times --program-timeout for its own timers.
@@ -150,6 +148,7 @@ std::optional<ProgramAction> ProcessProgram::TakeStep() {
   }
   if (!step) return std::nullopt;
   step->clock = clock();
+  if (clock_) clock_->OnCommand(step->arguments);
   const std::optional<std::int64_t> timer_ns =
       clock() == ProgramClock::kSimulated ? clock_->timers().first_set_now_ns : std::nullopt;
   if (timer_ns && !step->arguments.empty())
@@ -166,9 +165,9 @@ std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
   const std::chrono::nanoseconds distance(timers.first_ns.value_or(INT64_MAX) - now_ns_);
   const Clock::duration quiet = Clock::now() - last_active_;
   const bool awaits_real_time =
-      has_real_clock_ ? waited < distance
-                      : has_other_peers && (timers.awaits_descriptor || sockets_.has_etcd()) &&
-                            quiet < std::min<Clock::duration>(distance, kMaxWaitForOtherPeers);
+      waited < distance &&
+      (has_real_clock_ ||
+       clock_->AwaitsOutsider(std::chrono::milliseconds(commands_.timeout_s * 400)));
   if (!awaits_real_time && (timers.first_ns || sockets_.has_etcd()))
     return ProgramWait{timers.first_ns};
   has_really_slept_ |= quiet >= kMaxPollInterval && (has_real_clock_ || !has_other_peers);

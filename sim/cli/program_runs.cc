@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "sim/cli/process_host.h"
+#include "sim/cli/program_date.h"
 #include "sim/report/text.h"
 #include "sim/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
@@ -145,6 +146,7 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
   add("--check", commands.check);
   add("--program-timeout",
       commands.timeout_s == ProgramCommands().timeout_s ? "" : Cat(commands.timeout_s));
+  add("--date", commands.date_ms ? RenderProgramDate(*commands.date_ms) : "");
   if (commands.kills) options.emplace_back("--kill");
   if (commands.is_concurrent) options.emplace_back("--concurrent");
   if (commands.is_paced) options.emplace_back("--real-time");
@@ -154,10 +156,11 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
 
 RunResult RunWithPrograms(const Scenario& scenario, const RunConfig& config, std::uint64_t seed,
                           const RunSettings& settings) {
-  ProcessHost host(scenario.programs, config.programs);
+  const RunConfig dated = Dated(config, scenario.programs);
+  ProcessHost host(scenario.programs, dated.programs);
   RunSettings with_host = settings;
   with_host.programs = &host;
-  return RunOnce(scenario, config, seed, with_host);
+  return RunOnce(scenario, dated, seed, with_host);
 }
 
 RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed) {

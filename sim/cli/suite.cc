@@ -19,6 +19,7 @@
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
 #include "sim/cli/pool.h"
+#include "sim/cli/program_date.h"
 #include "sim/cli/program_runs.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shrink.h"
@@ -161,8 +162,14 @@ class Suite {
  private:
   bool has_programs() const { return !args_.programs.client.empty(); }
 
+  void SetPrograms(const ProgramCommands& programs) {
+    for (Scenario& scenario : scenarios_) scenario.programs = programs;
+    summary_.set_programs(OptionsOf(programs));
+  }
+
   // The first run twice, so that a program that cannot work ends the suite at once.
   absl::Status TryPrograms() {
+    SetPrograms(WithDefaultDate(scenarios_));
     std::vector<RunRecord> records;
     PoolWork work;
     work.run = [this](const Task& task) { return RunTask(task); };
@@ -173,11 +180,15 @@ class Suite {
                  : Continue::kNo;
     };
     work.progress = [](std::uint64_t) {};
-    const TaskList twice{
-        TasksOf(args_) == 0 || args_.programs.is_paced || args_.programs.is_concurrent ? 0U : 2U,
-        [this](std::uint64_t) { return TaskAt(0); }};
+    const TaskList twice{TasksOf(args_) == 0 || args_.programs.is_paced ? 0U
+                         : args_.programs.is_concurrent                 ? 1U
+                                                                        : 2U,
+                         [this](std::uint64_t) { return TaskAt(0); }};
     const absl::StatusOr<std::uint64_t> done = RunAll(twice, Limits(), work);
     if (!done.ok() || records.empty()) return done.status();
+    if (!args_.programs.date_ms)
+      SetPrograms(FitToRealClocks(scenarios_[0].programs, records[0].how));
+    if (scenarios_[0].programs.is_paced) return absl::OkStatus();
     const std::optional<std::string> difference =
         records.size() == 2 ? DifferenceOfPrograms(records[0], records[1]) : std::nullopt;
     if (records[0].end == RunEnd::kFinished && !difference) return absl::OkStatus();

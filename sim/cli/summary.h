@@ -161,6 +161,9 @@ class Summary {
   void SetShrunk(std::size_t finding, const RunSize& size) {
     totals_.findings[finding].shrunk = size;
   }
+  void set_programs(std::vector<std::string> options) {
+    totals_.origin.programs = std::move(options);
+  }
   void set_shard(const Shard& shard) { totals_.shard = shard; }
   // Fewer runs were made than were asked for, for want of time.
   void set_out_of_time() { totals_.out_of_time = true; }

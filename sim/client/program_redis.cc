@@ -9,7 +9,6 @@
 #include "sim/machine/adapter.h"
 #include "sim/machine/program_monitor.h"
 #include "sim/machine/resp_adapter.h"
-#include "sim/machine/sim_clock.h"
 #include "sim/scenario/program_text.h"
 #include "sim/scenario/text.h"
 
@@ -72,7 +71,8 @@ void RedisLink::Send(ProgramStep step, RecordedAs place) {
   call_.emplace(Call{std::move(step), place}).input.connection = number_;
   const Arguments& command = call().step.arguments;
   std::optional<SimCommands::Result> local = program_.context.sim_commands.Run(
-      program_.number, command, SimClock().At(shared_.now()).wall.ns / Milliseconds(1).ns);
+      program_.number, command,
+      shared_.config.programs.epoch_ms + shared_.now() / Milliseconds(1).ns);
   if (local) {
     call().fault = program_.FaultOf(call().step, place, local->sleep_ns > 0 ? kPause : kNone);
     return RunSimCommand(*std::move(local));

@@ -32,7 +32,8 @@ Machine::Machine(Shared& shared, Wire& wire, Landmarks& landmarks, NodeId id)
   const ScriptedNode node = SettingsOfNode(shared.config, shared.seed.value, id);
   clock() =
       SimClock(node.wall_offset_ns, node.mono_drift_ppm, node.drift_ppm,
-               budget.enforce_clock_bound ? ClockBudget(budget.clock_bound_ns) : ClockBudget());
+               budget.enforce_clock_bound ? ClockBudget(budget.clock_bound_ns) : ClockBudget(),
+               shared.config.programs.epoch_ms);
   hardware_.gather_ns = node.gather_ns;
 }
 

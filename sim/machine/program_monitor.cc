@@ -9,7 +9,6 @@
 #include "net/resp_codec/resp.h"
 #include "sim/machine/etcd_writers.h"
 #include "sim/machine/key_history.h"
-#include "sim/machine/sim_clock.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -19,11 +18,11 @@ constexpr std::size_t kMaxLoggedValues = 200'000;
 constexpr std::size_t kMaxLoggedReplyBytes = 256;
 constexpr std::size_t kMaxUnmatchedCommands = 256;
 
-std::int64_t VirtualTimeOf(std::uint64_t unix_ms) {
+std::int64_t VirtualTimeOf(std::uint64_t unix_ms, const RunConfig& config) {
   constexpr std::int64_t kNsPerMs = Milliseconds(1).ns;
   constexpr std::uint64_t kLatestMs = INT64_MAX / kNsPerMs;
   return static_cast<std::int64_t>(std::min(unix_ms, kLatestMs)) * kNsPerMs -
-         SimClock().At(0).wall.ns;
+         config.programs.epoch_ms * kNsPerMs;
 }
 
 CommandWords WordsOfRequest(std::string_view request) {
@@ -124,8 +123,8 @@ void ProgramMonitor::OnDelivered(const Socket& socket) {
 }
 
 void ProgramMonitor::OnEffect(const Replica& replica, const Effect& effect) {
-  const auto now_ms =
-      static_cast<std::uint64_t>(SimClock().At(shared_.now()).wall.ns / Milliseconds(1).ns);
+  const auto now_ms = static_cast<std::uint64_t>(shared_.config.programs.epoch_ms +
+                                                 shared_.now() / Milliseconds(1).ns);
   for (const AppliedWrite& write : reader_.Read(replica, effect, now_ms)) Log(write);
 }
 
@@ -169,12 +168,13 @@ void ProgramMonitor::Log(const AppliedWrite& write) {
     value.node = write.node;
     if (change.value) value.value = Abridged(*change.value);
     if (change.expiry_ms != 0)
-      value.expires_ns = std::max<std::int64_t>(VirtualTimeOf(change.expiry_ms), 1);
+      value.expires_ns = std::max<std::int64_t>(VirtualTimeOf(change.expiry_ms, shared_.config), 1);
     if (const auto found = latest_.find(value.key); found != latest_.end()) {
       const LoggedValue& previous = log_.values[found->second];
       value.previous = found->second;
-      value.replaces = previous.value && (previous.expires_ns == 0 ||
-                                          previous.expires_ns > VirtualTimeOf(write.now_ms));
+      value.replaces =
+          previous.value && (previous.expires_ns == 0 ||
+                             previous.expires_ns > VirtualTimeOf(write.now_ms, shared_.config));
       if (change.keeps_value) value.value = previous.value;
     }
     if (!value.value && !value.replaces) continue;

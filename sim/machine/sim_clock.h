@@ -13,6 +13,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/time.h"
+#include "sim/scenario/program_script.h"
 #include "sim/shared/budget.h"
 
 namespace quorate::sim {
@@ -21,8 +22,9 @@ class SimClock {
  public:
   SimClock() = default;
   SimClock(std::int64_t wall_offset_ns, std::int64_t drift_ppm, std::int64_t wall_drift_ppm = 0,
-           ClockBudget budget = {})
+           ClockBudget budget = {}, std::int64_t epoch_ms = kDefaultEpochMs)
       : budget_(budget),
+        epoch_ns_(epoch_ms * kMillion),
         drift_ppm_(drift_ppm),
         wall_drift_ppm_(wall_drift_ppm),
         offset_ns_(wall_offset_ns) {
@@ -33,7 +35,7 @@ class SimClock {
   Now At(std::int64_t virtual_ns) const {
     if (cached_at_ns_ == virtual_ns) return cached_;
     const std::int64_t mono = Mono(virtual_ns);
-    const std::int64_t right = kEpochNs + virtual_ns;
+    const std::int64_t right = epoch_ns_ + virtual_ns;
     const std::int64_t error = frozen_ ? frozen_wall_ns_ - right : RunningError(virtual_ns);
     cached_at_ns_ = virtual_ns;
     cached_ = Now{MonoTime{mono}, WallTime{right + budget_.Within(error)}};
@@ -69,7 +71,7 @@ class SimClock {
     offset_ns_ = after - Part(now, wall_drift_ppm_);
     if (frozen_) {
       const std::int64_t shown = WallError(now);
-      frozen_wall_ns_ = kEpochNs + now + budget_.Within(shown + by_ns);
+      frozen_wall_ns_ = epoch_ns_ + now + budget_.Within(shown + by_ns);
     }
     cached_at_ns_.reset();
     return after - before;
@@ -88,13 +90,12 @@ class SimClock {
   const ClockBudget& budget() const { return budget_; }
   // How far the wall clock is from true time.
   std::int64_t WallError(std::int64_t virtual_ns) const {
-    return At(virtual_ns).wall.ns - kEpochNs - virtual_ns;
+    return At(virtual_ns).wall.ns - epoch_ns_ - virtual_ns;
   }
   std::int64_t drift_ppm() const { return drift_ppm_; }
 
  private:
   static constexpr std::int64_t kMillion = 1'000'000;
-  static constexpr std::int64_t kEpochNs = 1'700'000'000'000'000'000;  // a day in 2023
 
   std::int64_t Mono(std::int64_t virtual_ns) const {
     const std::int64_t since = virtual_ns - virtual_anchor_;
@@ -110,6 +111,7 @@ class SimClock {
   }
 
   ClockBudget budget_;
+  std::int64_t epoch_ns_ = kDefaultEpochMs * kMillion;
   std::int64_t virtual_anchor_ = 0;
   std::int64_t mono_anchor_ = 1'000'000'000;  // machines are not born with the run
   std::int64_t drift_ppm_ = 0;

@@ -1,7 +1,5 @@
-// Timers of the kernel: `alarm`, `setitimer`, `timer_settime` and `timerfd_settime`.
-//
-// Model: the real timer stays unset. A thread of this library waits for the simulated deadline, and then sets the real
-//   one to expire at once.
+#include "sim/preload/alarms.h"
+
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/time.h>
@@ -9,31 +7,25 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
+#include <bit>
 #include <cstring>
+#include <utility>
 
 #include "sim/preload/timed_wait.h"
 
 namespace quorate::preload {
 namespace {
 
-enum class AlarmKind : std::uint8_t { kNone, kInterval, kPosix, kDescriptor };
-
-struct Alarm {
-  AlarmKind kind = AlarmKind::kNone;
-  timer_t timer = nullptr;
-  int fd = 0;
-  std::int64_t deadline_ns = 0;
-  std::int64_t interval_ns = 0;
-};
+using Alarm = sim::ClockAlarm;
+using enum Alarm::Kind;
 
 struct Alarms {
   pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
   sem_t changed = {};
   bool has_thread = false;
-  std::array<Alarm, 256> all = {};
 };
 Alarms alarms;
+std::atomic<bool> has_expired_descriptors = false;
 
 // `timeout 60 PROGRAM` guards against a real hang.
 bool AreAlarmsSimulated() {
@@ -60,38 +52,79 @@ class AlarmsLock {
   sigset_t before_ = {};
 };
 
+std::intptr_t IdOf(timer_t timer) { return std::bit_cast<std::intptr_t>(timer); }
+
+// These two require the lock. nullptr: there is none, or no space for it.
+Alarm* FindAlarm(Alarm::Kind kind, std::intptr_t id) {
+  auto* const found = std::ranges::find_if(Page()->alarms, [&, self = getpid()](const Alarm& one) {
+    return one.process == self && one.kind == kind && one.id == id;
+  });
+  return found == Page()->alarms.end() ? nullptr : found;
+}
+
+Alarm* FindOrAddAlarm(Alarm::Kind kind, std::intptr_t id) {
+  if (Alarm* const known = FindAlarm(kind, id)) return known;
+  for (Alarm& alarm : Page()->alarms) {
+    if (std::int32_t free = 0; !alarm.process.compare_exchange_strong(free, getpid())) continue;
+    alarm.kind = kind;
+    alarm.id = id;
+    alarm.deadline_ns = kNoDeadline;
+    alarm.interval_ns = alarm.expirations = alarm.signal = 0;
+    return &alarm;
+  }
+  return nullptr;
+}
+
+void RemoveAlarm(Alarm::Kind kind, std::intptr_t id) {
+  if (!AreAlarmsSimulated()) return;
+  const AlarmsLock lock;
+  if (Alarm* const alarm = FindAlarm(kind, id)) alarm->process = 0;
+}
+
+// Those that measure CPU time are not.
+bool IsSimulated(timer_t timer) {
+  if (!AreAlarmsSimulated()) return false;
+  const AlarmsLock lock;
+  return FindAlarm(kPosix, IdOf(timer)) != nullptr;
+}
+
 // `ns`: 0 unsets it.
-int SetRealTimer(const Alarm& alarm, long ns) {
+int SetRealTimer(Alarm::Kind kind, std::intptr_t id, long ns) {
   const itimerspec setting{.it_interval = {}, .it_value = {0, ns}};
-  if (alarm.kind == AlarmKind::kPosix)
-    return QUORATE_NEXT(timer_settime)(alarm.timer, 0, &setting, nullptr);
-  if (alarm.kind == AlarmKind::kDescriptor)
-    return QUORATE_NEXT(timerfd_settime)(alarm.fd, 0, &setting, nullptr);
+  if (kind == kPosix)
+    return QUORATE_NEXT(timer_settime)(std::bit_cast<timer_t>(id), 0, &setting, nullptr);
+  if (kind == kDescriptor)
+    return QUORATE_NEXT(timerfd_settime)(static_cast<int>(id), 0, &setting, nullptr);
   return ns == 0 ? 0 : kill(getpid(), SIGALRM);
 }
 
 // The process must not look idle before the kernel has noticed the expiry.
 void StayBusyBriefly() {
-  const auto real_ns = [] {
-    timespec now = {};
-    QUORATE_NEXT(clock_gettime)(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * kSecond + now.tv_nsec;
-  };
-  for (const std::int64_t end = real_ns() + 100 * kMicrosecond; real_ns() < end;) {
+  const std::int64_t end = RealTime(CLOCK_MONOTONIC) + 100 * kMicrosecond;
+  while (RealTime(CLOCK_MONOTONIC) < end) {
   }
+}
+
+void Ring(Alarm& alarm) {
+  const bool repeats = alarm.interval_ns > 0;
+  const std::int64_t count = repeats ? 1 + (Now() - alarm.deadline_ns) / alarm.interval_ns : 1;
+  alarm.deadline_ns = repeats ? alarm.deadline_ns + count * alarm.interval_ns : kNoDeadline;
+  sigset_t pending;
+  const bool overruns = alarm.signal != 0 && alarm.expirations > 0 && sigpending(&pending) == 0 &&
+                        sigismember(&pending, alarm.signal) == 1;
+  alarm.expirations = count + (overruns || alarm.kind == kDescriptor ? alarm.expirations : 0);
+  if (alarm.kind == kDescriptor) has_expired_descriptors = true;
+  if (SetRealTimer(alarm.kind, alarm.id, 1) != 0) alarm.process = 0;
+  StayBusyBriefly();
 }
 
 // Returns the next deadline.
 std::int64_t RingDueAlarms() {
   const AlarmsLock lock;
   std::int64_t next = kNoDeadline;
-  for (Alarm& alarm : alarms.all) {
-    if (alarm.kind != AlarmKind::kNone && alarm.deadline_ns <= Now()) {
-      if (SetRealTimer(alarm, 1) != 0 || alarm.interval_ns == 0) alarm.kind = AlarmKind::kNone;
-      alarm.deadline_ns = Now() + alarm.interval_ns;
-      StayBusyBriefly();
-    }
-    if (alarm.kind != AlarmKind::kNone) next = std::min(next, alarm.deadline_ns);
+  for (const pid_t self = getpid(); Alarm & alarm : Page()->alarms) {
+    if (alarm.process == self && alarm.deadline_ns <= Now()) Ring(alarm);
+    if (alarm.process == self) next = std::min(next, alarm.deadline_ns);
   }
   return next;
 }
@@ -103,7 +136,7 @@ void* RunAlarms(void* /*unused*/) {
       sem_wait(&alarms.changed);
       continue;
     }
-    TimedWait wait(next, TimedWait::Kind::kOther);
+    TimedWait wait(next, TimedWait::Slack::kNone);
     QUORATE_NEXT(sem_timedwait)(&alarms.changed, wait.timeout());
   }
 }
@@ -111,84 +144,149 @@ void* RunAlarms(void* /*unused*/) {
 // Requires: the lock, whose signal mask the thread inherits.
 bool StartAlarmThread() {
   if (alarms.has_thread) return true;
-  static bool resets_after_fork = false;
-  if (!resets_after_fork) pthread_atfork(nullptr, nullptr, [] { alarms = {}; });
-  resets_after_fork = true;
   sem_init(&alarms.changed, 0, 0);
   pthread_t thread = {};
   alarms.has_thread = pthread_create(&thread, nullptr, RunAlarms, nullptr) == 0;
   return alarms.has_thread;
 }
 
-// `which` names the timer. Returns -1 and sets errno if it cannot be set.
-int SetAlarm(Alarm which, bool is_absolute, const itimerspec& setting, itimerspec* before) {
-  if (SetRealTimer(which, 0) != 0) return -1;
+[[gnu::constructor]] void ResumeAlarmsAfterExec() {
+  if (Page() == nullptr) return;
+  pthread_atfork(nullptr, nullptr, [] { alarms = {}; });
   const AlarmsLock lock;
-  const timespec& value = setting.it_value;
-  which.deadline_ns = is_absolute && (value.tv_sec != 0 || value.tv_nsec != 0) ? DeadlineAt(&value)
-                                                                               : DeadlineIn(&value);
-  which.interval_ns = setting.it_interval.tv_sec * kSecond + setting.it_interval.tv_nsec;
-  if (before != nullptr) *before = {};
-  for (Alarm& alarm : alarms.all) {
-    if (alarm.kind != which.kind || alarm.timer != which.timer || alarm.fd != which.fd) continue;
-    if (before != nullptr) *before = {TimespecOf(alarm.interval_ns), TimeLeft(alarm.deadline_ns)};
-    alarm.kind = AlarmKind::kNone;
-    sem_post(&alarms.changed);
+  for (const pid_t self = getpid(); Alarm & alarm : Page()->alarms) {
+    if (alarm.process != self) continue;
+    if (alarm.kind == kDescriptor) has_expired_descriptors = true;
+    if (alarm.kind == kPosix) {
+      alarm.process = 0;
+    } else if (alarm.deadline_ns != kNoDeadline) {
+      StartAlarmThread();
+    }
   }
-  if (which.deadline_ns == kNoDeadline) return 0;
-  auto* const free = std::ranges::find(alarms.all, AlarmKind::kNone, &Alarm::kind);
-  if (free == alarms.all.end() || !StartAlarmThread()) {
-    errno = ENOMEM;
-    return -1;
-  }
-  *free = which;
+}
+
+itimerspec SettingOf(Alarm::Kind kind, std::intptr_t id) {
+  const AlarmsLock lock;
+  const Alarm* const alarm = FindAlarm(kind, id);
+  if (alarm == nullptr || alarm->deadline_ns == kNoDeadline) return {};
+  return {TimespecOf(alarm->interval_ns),
+          TimespecOf(std::max(alarm->deadline_ns - Now(), kMicrosecond))};
+}
+
+int Fail(int error) {
+  errno = error;
+  return -1;
+}
+
+int SetAlarm(Alarm::Kind kind, std::intptr_t id, bool is_absolute, itimerspec setting,
+             itimerspec* before) {
+  if (!IsValid(&setting.it_value) || !IsValid(&setting.it_interval)) return Fail(EINVAL);
+  if (before != nullptr) *before = SettingOf(kind, id);
+  const AlarmsLock lock;
+  if (SetRealTimer(kind, id, 0) != 0) return -1;
+  const std::int64_t ns = NanosecondsOf(setting.it_value);
+  Alarm* const alarm = ns == 0 ? FindAlarm(kind, id) : FindOrAddAlarm(kind, id);
+  if (alarm == nullptr) return ns == 0 ? 0 : Fail(ENOMEM);
+  if (!StartAlarmThread()) return Fail(ENOMEM);
+  alarm->deadline_ns = ns == 0       ? kNoDeadline
+                       : is_absolute ? DeadlineAt(&setting.it_value)
+                                     : Now() + ns;
+  alarm->interval_ns = NanosecondsOf(setting.it_interval);
+  alarm->expirations = 0;
+  if (alarm->deadline_ns <= Now()) Ring(*alarm);
   return sem_post(&alarms.changed);
+}
+
+itimerval InMicroseconds(const itimerspec& setting) {
+  return {{setting.it_interval.tv_sec, setting.it_interval.tv_nsec / kMicrosecond},
+          {setting.it_value.tv_sec, setting.it_value.tv_nsec / kMicrosecond}};
 }
 
 }  // namespace
 
-extern "C" {
-
-int timerfd_settime(int fd, int flags, const itimerspec* setting, itimerspec* before) noexcept {
-  if (!AreAlarmsSimulated()) return QUORATE_NEXT(timerfd_settime)(fd, flags, setting, before);
-  return SetAlarm({.kind = AlarmKind::kDescriptor, .fd = fd}, (flags & TFD_TIMER_ABSTIME) != 0,
-                  *setting, before);
+void CountExpirations(int fd, void* count) {
+  if (!has_expired_descriptors) return;
+  const AlarmsLock lock;
+  Alarm* const alarm = FindAlarm(kDescriptor, fd);
+  const std::int64_t expirations = alarm == nullptr ? 0 : std::exchange(alarm->expirations, 0);
+  // The timer may have been closed, and its number reused.
+  if (itimerspec real; expirations > 0 && QUORATE_NEXT(timerfd_gettime)(fd, &real) == 0)
+    std::memcpy(count, &expirations, sizeof(expirations));
 }
+
+extern "C" {
 
 // A descriptor can have the number of one that was closed with its timer set.
 int timerfd_create(clockid_t clock, int flags) noexcept {
   const int fd = QUORATE_NEXT(timerfd_create)(clock, flags);
-  if (fd >= 0 && AreAlarmsSimulated())
-    SetAlarm({.kind = AlarmKind::kDescriptor, .fd = fd}, false, {}, nullptr);
+  RemoveAlarm(kDescriptor, fd);
   return fd;
+}
+
+int timerfd_settime(int fd, int flags, const itimerspec* setting, itimerspec* before) noexcept {
+  if (!AreAlarmsSimulated() || setting == nullptr)
+    return QUORATE_NEXT(timerfd_settime)(fd, flags, setting, before);
+  return SetAlarm(kDescriptor, fd, (flags & TFD_TIMER_ABSTIME) != 0, *setting, before);
+}
+
+int timerfd_gettime(int fd, itimerspec* out) noexcept {
+  const int result = QUORATE_NEXT(timerfd_gettime)(fd, out);
+  if (result == 0 && AreAlarmsSimulated()) *out = SettingOf(kDescriptor, fd);
+  return result;
+}
+
+int timer_create(clockid_t clock, sigevent* event, timer_t* out) noexcept {
+  const int result = QUORATE_NEXT(timer_create)(clock, event, out);
+  if (result != 0 || !AreAlarmsSimulated() || StartOf(clock) < 0) return result;
+  const AlarmsLock lock;
+  Alarm* const alarm = FindOrAddAlarm(kPosix, IdOf(*out));
+  if (alarm != nullptr && (event == nullptr || event->sigev_notify == SIGEV_SIGNAL))
+    alarm->signal = event == nullptr ? SIGALRM : event->sigev_signo;
+  return 0;
 }
 
 int timer_settime(timer_t timer, int flags, const itimerspec* setting,
                   itimerspec* before) noexcept {
-  if (!AreAlarmsSimulated()) return QUORATE_NEXT(timer_settime)(timer, flags, setting, before);
-  return SetAlarm({.kind = AlarmKind::kPosix, .timer = timer}, (flags & TIMER_ABSTIME) != 0,
-                  *setting, before);
+  if (!IsSimulated(timer) || setting == nullptr)
+    return QUORATE_NEXT(timer_settime)(timer, flags, setting, before);
+  return SetAlarm(kPosix, IdOf(timer), (flags & TIMER_ABSTIME) != 0, *setting, before);
+}
+
+int timer_gettime(timer_t timer, itimerspec* out) noexcept {
+  const int result = QUORATE_NEXT(timer_gettime)(timer, out);
+  if (result == 0 && IsSimulated(timer)) *out = SettingOf(kPosix, IdOf(timer));
+  return result;
+}
+
+int timer_getoverrun(timer_t timer) noexcept {
+  const AlarmsLock lock;
+  const Alarm* const alarm = Page() == nullptr ? nullptr : FindAlarm(kPosix, IdOf(timer));
+  if (alarm == nullptr) return QUORATE_NEXT(timer_getoverrun)(timer);
+  return static_cast<int>(std::clamp<std::int64_t>(alarm->expirations - 1, 0, INT32_MAX));
 }
 
 int timer_delete(timer_t timer) noexcept {
-  if (AreAlarmsSimulated())
-    SetAlarm({.kind = AlarmKind::kPosix, .timer = timer}, false, {}, nullptr);
+  RemoveAlarm(kPosix, IdOf(timer));
   return QUORATE_NEXT(timer_delete)(timer);
 }
 
 int setitimer(int which, const itimerval* setting, itimerval* before) noexcept {
-  if (!AreAlarmsSimulated() || which != ITIMER_REAL || setting == nullptr)
+  if (!AreAlarmsSimulated() || which != ITIMER_REAL)
     return QUORATE_NEXT(setitimer)(which, setting, before);
   const auto precise = [](timeval time) {
     return timespec{time.tv_sec, time.tv_usec * kMicrosecond};
   };
-  const auto coarse = [](timespec time) {
-    return timeval{time.tv_sec, time.tv_nsec / kMicrosecond};
-  };
+  const auto [interval, value] = setting == nullptr ? itimerval{} : *setting;
   itimerspec old = {};
-  const int result = SetAlarm({.kind = AlarmKind::kInterval}, false,
-                              {precise(setting->it_interval), precise(setting->it_value)}, &old);
-  if (before != nullptr) *before = {coarse(old.it_interval), coarse(old.it_value)};
+  const int result = SetAlarm(kInterval, 0, false, {precise(interval), precise(value)}, &old);
+  if (result == 0 && before != nullptr) *before = InMicroseconds(old);
+  return result;
+}
+
+int getitimer(int which, itimerval* out) noexcept {
+  const int result = QUORATE_NEXT(getitimer)(which, out);
+  if (result == 0 && which == ITIMER_REAL && AreAlarmsSimulated())
+    *out = InMicroseconds(SettingOf(kInterval, 0));
   return result;
 }
 
@@ -196,7 +294,16 @@ unsigned alarm(unsigned seconds) noexcept {
   const itimerval setting{.it_interval = {}, .it_value = {seconds, 0}};
   itimerval before = {};
   setitimer(ITIMER_REAL, &setting, &before);
-  return static_cast<unsigned>(before.it_value.tv_sec + (before.it_value.tv_usec > 0 ? 1 : 0));
+  // Linux rounds to the nearest second, but not to 0.
+  const auto [left_s, left_us] = before.it_value;
+  return static_cast<unsigned>(left_s + (left_us >= (left_s == 0 ? 1 : 500'000) ? 1 : 0));
+}
+
+useconds_t ualarm(useconds_t us, useconds_t interval_us) noexcept {
+  const itimerval setting{.it_interval = {0, interval_us}, .it_value = {0, us}};
+  itimerval before = {};
+  if (setitimer(ITIMER_REAL, &setting, &before) != 0) return static_cast<useconds_t>(-1);
+  return static_cast<useconds_t>(before.it_value.tv_sec * 1'000'000 + before.it_value.tv_usec);
 }
 
 }  // extern "C"

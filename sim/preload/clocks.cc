@@ -1,6 +1,8 @@
 // Clocks, sleeps and random bytes.
 #include <sys/random.h>
 #include <sys/time.h>
+#include <sys/times.h>
+#include <threads.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,23 +15,34 @@ namespace {
 
 // A thread's readings of the clock since the time last moved for another reason than these.
 struct Spin {
-  std::int64_t since_ns;
   std::int64_t at_ns;
-  std::uint32_t readings;
+  std::int64_t readings;
 };
 [[gnu::tls_model("initial-exec")]] thread_local Spin spin;
 
-// Time stands still while a program computes, so a loop that waits for the clock has to be put to sleep.
+// The simulation stands still while a program computes. So a thread sleeps when readings have moved the clock too far ahead
+// of it, and for longer and longer if it seems to wait for the clock.
+void LetSimulationCatchUp() {
+  constexpr std::int64_t kMaxLeadNs = 2 * kMillisecond;
+  constexpr std::int64_t kReadingsBeforeFirstSleep = 100'000;
+  constexpr std::int64_t kReadingsBetweenSleeps = 1'000;
+  constexpr std::int64_t kSleepNsPerReading = 100;
+  if (const std::int64_t now = PageOfRun().now_ns; spin.at_ns != now) spin = {now, 0};
+  const std::int64_t excess = ++spin.readings - kReadingsBeforeFirstSleep;
+  const bool spins = excess > 0 && excess % kReadingsBetweenSleeps == 0;
+  if (!spins && Now() - spin.at_ns < kMaxLeadNs) return;
+  SleepUntil(DeadlineIn(spins ? excess * kSleepNsPerReading : kMicrosecond));
+  spin.at_ns = PageOfRun().now_ns;
+}
+
 std::int64_t ReadClock(clockid_t clock) {
-  constexpr std::uint32_t kReadingsBeforeFirstSleep = 100'000;
-  constexpr std::uint32_t kReadingsBetweenSleeps = 1'000;
-  if (const std::int64_t now = Now(); spin.at_ns != now) spin = {now, now, 0};
-  if (++spin.readings == kReadingsBeforeFirstSleep) {
-    SleepUntil(DeadlineIn(std::max(kMillisecond, (spin.at_ns - spin.since_ns) / 32)));
-    spin.at_ns = Now();
-    spin.readings -= kReadingsBetweenSleeps;
+  // Dates are often kept in microseconds. Runtimes read the monotonic clock far more often.
+  const std::int64_t step_ns = StartOf(clock) == StartOf(CLOCK_REALTIME) ? kMicrosecond : 50;
+  LetSimulationCatchUp();
+  for (std::int64_t last = PageOfRun().last_reading_ns;;) {
+    const std::int64_t next = std::max<std::int64_t>(last, PageOfRun().now_ns) + step_ns;
+    if (PageOfRun().last_reading_ns.compare_exchange_weak(last, next)) return StartOf(clock) + next;
   }
-  return StartOf(clock) + spin.at_ns;
 }
 
 // Returns an error number.
@@ -84,11 +97,21 @@ int timespec_get(timespec* out, int base) noexcept {
   return clock_gettime(CLOCK_REALTIME, out) == 0 ? base : 0;
 }
 
+clock_t times(tms* out) noexcept {
+  const clock_t real = QUORATE_NEXT(times)(out);
+  return Page() == nullptr ? real : ReadClock(CLOCK_MONOTONIC) / (kSecond / sysconf(_SC_CLK_TCK));
+}
+
 int clock_nanosleep(clockid_t clock, int flags, const timespec* when, timespec* left) {
   const bool is_absolute = (flags & TIMER_ABSTIME) != 0;
   const std::int64_t deadline = is_absolute ? DeadlineAt(when) : DeadlineIn(when);
   if (deadline == kNoDeadline || StartOf(clock) < 0)
     return QUORATE_NEXT(clock_nanosleep)(clock, flags, when, left);
+  // Some clocks can only be read.
+  const timespec past = {};
+  if (clock != CLOCK_MONOTONIC && clock != CLOCK_REALTIME &&
+      QUORATE_NEXT(clock_nanosleep)(clock, TIMER_ABSTIME, &past, nullptr) == ENOTSUP)
+    return ENOTSUP;
   return Sleep(deadline, is_absolute ? nullptr : left);
 }
 
@@ -96,6 +119,11 @@ int nanosleep(const timespec* span, timespec* left) {
   const int error = clock_nanosleep(CLOCK_MONOTONIC, 0, span, left);
   if (error != 0) errno = error;
   return error == 0 ? 0 : -1;
+}
+
+int thrd_sleep(const timespec* span, timespec* left) {
+  const int error = clock_nanosleep(CLOCK_REALTIME, 0, span, left);
+  return error == 0 ? 0 : error == EINTR ? -1 : -2;
 }
 
 int usleep(useconds_t us) {
@@ -109,15 +137,15 @@ unsigned sleep(unsigned seconds) {
 }
 
 ssize_t getrandom(void* buffer, std::size_t size, unsigned flags) {
-  if (Page() == nullptr) return QUORATE_NEXT(getrandom)(buffer, size, flags);
-  FillRandom(buffer, size);
-  return static_cast<ssize_t>(size);
+  const ssize_t got = QUORATE_NEXT(getrandom)(buffer, size, flags);
+  if (got >= 0 && Page() != nullptr) FillRandom(buffer, static_cast<std::size_t>(got));
+  return got;
 }
 
 int getentropy(void* buffer, std::size_t size) {
-  if (Page() == nullptr) return QUORATE_NEXT(getentropy)(buffer, size);
-  FillRandom(buffer, size);
-  return 0;
+  const int result = QUORATE_NEXT(getentropy)(buffer, size);
+  if (result == 0 && Page() != nullptr) FillRandom(buffer, size);
+  return result;
 }
 
 }  // extern "C"

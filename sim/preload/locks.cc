@@ -1,9 +1,14 @@
 // Waits for other threads and for signals, and the system calls that runtimes make through `syscall`.
 #include <linux/futex.h>
+#include <mqueue.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <sys/random.h>
+#include <sys/sem.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
+#include <threads.h>
 #include <unistd.h>
 
 #include <array>
@@ -18,12 +23,12 @@ namespace {
 template <class Call>
 auto WaitUntil(std::int64_t deadline, const timespec* given, Call call) {
   if (deadline == kNoDeadline) return call(given);
-  TimedWait wait(deadline, TimedWait::Kind::kOther);
+  TimedWait wait(deadline);
   return wait.Run([&] { return call(wait.timeout()); });
 }
 
 template <class Call>
-int WaitUntil(const timespec* time, Call call) {
+auto WaitUntil(const timespec* time, Call call) {
   return WaitUntil(DeadlineAt(time), time, call);
 }
 
@@ -86,6 +91,38 @@ int pthread_timedjoin_np(pthread_t thread, void** result, const timespec* time) 
                    [&](auto at) { return QUORATE_NEXT(pthread_timedjoin_np)(thread, result, at); });
 }
 
+int pthread_clockjoin_np(pthread_t thread, void** result, clockid_t clock, const timespec* time) {
+  return WaitUntil(
+      time, [&](auto at) { return QUORATE_NEXT(pthread_clockjoin_np)(thread, result, clock, at); });
+}
+
+int cnd_timedwait(cnd_t* condition, mtx_t* mutex, const timespec* time) {
+  return WaitUntil(time,
+                   [&](auto at) { return QUORATE_NEXT(cnd_timedwait)(condition, mutex, at); });
+}
+
+int mtx_timedlock(mtx_t* mutex, const timespec* time) {
+  return WaitUntil(time, [&](auto at) { return QUORATE_NEXT(mtx_timedlock)(mutex, at); });
+}
+
+ssize_t mq_timedreceive(mqd_t queue, char* out, std::size_t size, unsigned* priority,
+                        const timespec* time) {
+  return WaitUntil(
+      time, [&](auto at) { return QUORATE_NEXT(mq_timedreceive)(queue, out, size, priority, at); });
+}
+
+int mq_timedsend(mqd_t queue, const char* bytes, std::size_t size, unsigned priority,
+                 const timespec* time) {
+  return WaitUntil(
+      time, [&](auto at) { return QUORATE_NEXT(mq_timedsend)(queue, bytes, size, priority, at); });
+}
+
+int semtimedop(int set, sembuf* operations, std::size_t count, const timespec* span) noexcept {
+  return WaitUntil(DeadlineIn(span), span, [&](auto left) {
+    return QUORATE_NEXT(semtimedop)(set, operations, count, left);
+  });
+}
+
 int sem_timedwait(sem_t* semaphore, const timespec* time) {
   return WaitUntil(time, [&](auto at) { return QUORATE_NEXT(sem_timedwait)(semaphore, at); });
 }
@@ -122,6 +159,13 @@ long syscall(long number, ...) noexcept {
     return getrandom(AsPointer<void>(a[0]), static_cast<std::size_t>(a[1]), 0);
   if (number == SYS_clock_gettime && Page() != nullptr)
     return clock_gettime(static_cast<clockid_t>(a[0]), AsPointer<timespec>(a[1]));
+  if (number == SYS_gettimeofday && Page() != nullptr)
+    return gettimeofday(AsPointer<timeval>(a[0]), AsPointer<void>(a[1]));
+  if (number == SYS_nanosleep && Page() != nullptr)
+    return nanosleep(AsPointer<timespec>(a[0]), AsPointer<timespec>(a[1]));
+  if (number == SYS_statx && Page() != nullptr)
+    return statx(static_cast<int>(a[0]), AsPointer<char>(a[1]), static_cast<int>(a[2]),
+                 static_cast<unsigned>(a[3]), AsPointer<struct statx>(a[4]));
   return next(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }
 

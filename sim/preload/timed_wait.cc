@@ -21,36 +21,25 @@ constexpr timespec kCenturies = {.tv_sec = std::int64_t{1} << 33, .tv_nsec = 0};
 constexpr std::int64_t kTimerSlackNs = 37 * kMicrosecond;
 
 std::atomic<void (*)(int, siginfo_t*, void*)> handler_of_program = nullptr;
+std::atomic<sim::RunPage*> run_page = nullptr;
 
-sim::ClockPage* MapPage() {
-  const char* const path = std::getenv(sim::kClockPageVariable);
+template <class Shared>
+Shared* MapPage(const char* variable) {
+  const char* const path = std::getenv(variable);
   if (path == nullptr) return nullptr;
   const int saved = errno;
   const int fd = open(path, O_RDWR | O_CLOEXEC);
-  void* const page =
-      mmap(nullptr, sizeof(sim::ClockPage), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-  if (fd >= 0) close(fd);
+  void* const page = mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  if (fd >= 0) QUORATE_NEXT(close)(fd);
   errno = saved;
-  return page == MAP_FAILED ? nullptr : static_cast<sim::ClockPage*>(page);
+  return page == MAP_FAILED ? nullptr : static_cast<Shared*>(page);
 }
 
-bool IsValid(const timespec* time) {
-  return time != nullptr && time->tv_sec >= 0 && time->tv_nsec >= 0 && time->tv_nsec < kSecond;
-}
-
-sim::ClockTimer& ClaimTimer(sim::ClockPage& page) {
-  const pid_t thread = gettid();
-  for (;; sched_yield()) {
-    for (std::uint32_t i = 0; i < page.timers.size(); ++i) {
-      std::int32_t free = 0;
-      if (page.timers[i].thread != 0 ||
-          !page.timers[i].thread.compare_exchange_strong(free, thread))
-        continue;
-      for (std::uint32_t used = page.used_timers; used <= i;)
-        page.used_timers.compare_exchange_weak(used, i + 1);
-      return page.timers[i];
-    }
-  }
+// A wait lasts whole grains, so that its end does not depend on how often a runtime's threads have read the clock.
+std::int64_t WithSlack(std::int64_t deadline) {
+  constexpr std::int64_t kGrainNs = 100 * kMicrosecond;
+  const std::int64_t late = deadline + kTimerSlackNs;
+  return late + kGrainNs - (late - PageOfRun().now_ns) % kGrainNs;
 }
 
 bool SetBlocked(int how) {
@@ -68,10 +57,11 @@ bool SetBlocked(int how) {
 }  // namespace
 
 void* FindNext(const char* name) {
-  // Before glibc 2.36, dlsym finds the oldest version, which has another layout of the condition variable.
-  void* const versioned = std::strcmp(name, "pthread_cond_timedwait") == 0
-                              ? dlvsym(RTLD_NEXT, name, "GLIBC_2.3.2")
-                              : nullptr;
+  // Before glibc 2.36, dlsym finds the oldest version, which has another layout of condition variables and timers.
+  void* const versioned =
+      std::strcmp(name, "pthread_cond_timedwait") == 0 ? dlvsym(RTLD_NEXT, name, "GLIBC_2.3.2")
+      : std::strncmp(name, "timer_", 6) == 0           ? dlvsym(RTLD_NEXT, name, "GLIBC_2.34")
+                                                       : nullptr;
   return versioned != nullptr ? versioned : dlsym(RTLD_NEXT, name);
 }
 
@@ -79,20 +69,55 @@ sim::ClockPage* Page() {
   static std::atomic<sim::ClockPage*> page;
   static std::atomic<bool> is_known;
   if (!is_known && environ != nullptr) {
-    page = MapPage();
+    run_page = MapPage<sim::RunPage>(sim::kRunPageVariable);
+    if (run_page != nullptr) page = MapPage<sim::ClockPage>(sim::kClockPageVariable);
     is_known = true;
   }
   return page;
 }
 
-std::int64_t Now() { return Page()->now_ns; }
+sim::RunPage& PageOfRun() { return *run_page; }
+
+std::int64_t Now() {
+  return std::max<std::int64_t>(PageOfRun().now_ns, PageOfRun().last_reading_ns);
+}
+
+std::int64_t RealTime(clockid_t clock) {
+  timespec now = {};
+  QUORATE_NEXT(clock_gettime)(clock, &now);
+  return NanosecondsOf(now);
+}
+
+std::int64_t NanosecondsOf(timespec time) {
+  return std::clamp(time.tv_sec, -kCenturies.tv_sec, kCenturies.tv_sec) * kSecond + time.tv_nsec;
+}
+
+bool IsValid(const timespec* time) {
+  return time != nullptr && time->tv_sec >= 0 && time->tv_nsec >= 0 && time->tv_nsec < kSecond;
+}
+
+sim::ClockTimer& ClaimTimer() {
+  sim::ClockPage& page = *Page();
+  const pid_t thread = gettid();
+  for (;; sched_yield()) {
+    for (std::uint32_t i = 0; i < page.timers.size(); ++i) {
+      std::int32_t free = 0;
+      if (page.timers[i].thread != 0 ||
+          !page.timers[i].thread.compare_exchange_strong(free, thread))
+        continue;
+      for (std::uint32_t used = page.used_timers; used <= i;)
+        page.used_timers.compare_exchange_weak(used, i + 1);
+      return page.timers[i];
+    }
+  }
+}
 
 std::int64_t StartOf(clockid_t clock) {
   switch (clock) {
     case CLOCK_REALTIME:
     case CLOCK_REALTIME_COARSE:
     case CLOCK_TAI:
-      return Page()->wall_start_ns;
+      return PageOfRun().wall_start_ns;
     case CLOCK_MONOTONIC:
     case CLOCK_MONOTONIC_COARSE:
     case CLOCK_MONOTONIC_RAW:
@@ -105,31 +130,29 @@ std::int64_t StartOf(clockid_t clock) {
 
 std::int64_t DeadlineIn(std::int64_t ns) {
   if (Page() == nullptr || ns <= 0 || ns / kSecond >= kEndlessSeconds) return kNoDeadline;
-  return Now() + ns + kTimerSlackNs;
+  return Now() + ns;
 }
 
 std::int64_t DeadlineIn(const timespec* span) {
-  if (!IsValid(span) || span->tv_sec >= kEndlessSeconds) return kNoDeadline;
-  return DeadlineIn(span->tv_sec * kSecond + span->tv_nsec);
+  return IsValid(span) ? DeadlineIn(NanosecondsOf(*span)) : kNoDeadline;
 }
 
 std::int64_t DeadlineAt(const timespec* time) {
   if (Page() == nullptr || !IsValid(time) || time->tv_sec >= kCenturies.tv_sec) return kNoDeadline;
-  const std::int64_t ns = time->tv_sec * kSecond + time->tv_nsec;
+  const std::int64_t ns = NanosecondsOf(*time);
   const std::int64_t wall = StartOf(CLOCK_REALTIME);
-  const std::int64_t at = ns - (ns > wall / 2 ? wall : kMonotonicStartNs);
-  return at <= Now() ? Now() : at + kTimerSlackNs;
+  return ns - (ns > wall / 2 ? wall : kMonotonicStartNs);
 }
 
 timespec TimespecOf(std::int64_t ns) { return {.tv_sec = ns / kSecond, .tv_nsec = ns % kSecond}; }
 
 timespec TimeLeft(std::int64_t deadline) {
-  return TimespecOf(std::max<std::int64_t>(deadline - kTimerSlackNs - Now(), 0));
+  return TimespecOf(std::max<std::int64_t>(deadline - Now(), 0));
 }
 
 bool SleepUntil(std::int64_t deadline) {
   const int saved = errno;
-  TimedWait wait(deadline, TimedWait::Kind::kOther);
+  TimedWait wait(deadline);
   const int result =
       wait.Run([&] { return QUORATE_NEXT(ppoll)(nullptr, 0, wait.timeout(), nullptr); });
   errno = saved;
@@ -141,8 +164,8 @@ TimedWait::State& TimedWait::StateOfThread() {
   return state;
 }
 
-TimedWait::TimedWait(std::int64_t deadline, Kind kind)
-    : state_(StateOfThread()), outer_deadline_(state_.deadline), kind_(kind) {
+TimedWait::TimedWait(std::int64_t deadline, Slack slack)
+    : state_(StateOfThread()), outer_deadline_(state_.deadline) {
   // Each time, because the program may have replaced the handler.
   struct sigaction action = {};
   struct sigaction before = {};
@@ -152,7 +175,7 @@ TimedWait::TimedWait(std::int64_t deadline, Kind kind)
   if (before.sa_sigaction != OnSignal && before.sa_handler != SIG_IGN)
     handler_of_program = before.sa_sigaction;
   was_blocked_ = SetBlocked(SIG_UNBLOCK);
-  SetDeadline(deadline);
+  SetDeadline(deadline <= Now() ? 0 : slack == Slack::kNone ? deadline : WithSlack(deadline));
 }
 
 TimedWait::~TimedWait() {
@@ -164,17 +187,13 @@ TimedWait::~TimedWait() {
 
 void TimedWait::SetDeadline(std::int64_t deadline) {
   // After a fork, the timer is the parent's.
-  if (state_.timer != nullptr && state_.timer->thread == gettid()) {
-    state_.timer->deadline_ns = 0;
-    state_.timer->thread = 0;
-  }
+  if (state_.timer != nullptr && state_.timer->thread == gettid()) state_.timer->Free();
   state_.timer = nullptr;
   state_.deadline = deadline;
-  state_.timeout = deadline > Now() ? kCenturies : timespec{};
+  state_.timeout = deadline > PageOfRun().now_ns ? kCenturies : timespec{};
   if (state_.timeout.tv_sec == 0) return;
-  state_.timer = &ClaimTimer(*Page());
-  state_.timer->awaits_descriptor = kind_ == Kind::kDescriptor;
-  state_.timer->since_ns = Now();
+  state_.timer = &ClaimTimer();
+  state_.timer->since_ns = PageOfRun().now_ns.load();
   state_.timer->deadline_ns = deadline;
 }
 
@@ -193,7 +212,7 @@ void TimedWait::OnSignal(int number, siginfo_t* info, void* context) {
   }
   State& state = StateOfThread();
   state.is_interrupted = true;
-  if (state.deadline <= Now()) state.timeout = {};
+  if (state.deadline <= PageOfRun().now_ns) state.timeout = {};
 }
 
 }  // namespace quorate::preload

@@ -32,8 +32,16 @@ void* FindNext(const char* name);
 // nullptr: the process does not run under the simulator.
 sim::ClockPage* Page();
 
+std::int64_t RealTime(clockid_t clock);
+bool IsValid(const timespec* time);
+// Saturates at some centuries.
+std::int64_t NanosecondsOf(timespec time);
+
 // These require a page.
+sim::RunPage& PageOfRun();
+// Not before any reading of the clock so far.
 std::int64_t Now();
+sim::ClockTimer& ClaimTimer();
 // What the clock shows at the start of the run; negative if it is not simulated.
 std::int64_t StartOf(clockid_t clock);
 // kNoDeadline: the call is to be forwarded, because there is no page, or its timeout is absent, zero, invalid or endless.
@@ -50,9 +58,9 @@ bool SleepUntil(std::int64_t deadline);
 // While it exists, the simulator knows the thread's deadline and can interrupt it.
 class TimedWait {
  public:
-  enum class Kind : std::uint8_t { kOther, kDescriptor };
+  enum class Slack : std::uint8_t { kUsual, kNone };
 
-  TimedWait(std::int64_t deadline, Kind kind);
+  explicit TimedWait(std::int64_t deadline, Slack slack = Slack::kUsual);
   ~TimedWait();
   TimedWait(const TimedWait&) = delete;
   TimedWait& operator=(const TimedWait&) = delete;
@@ -67,7 +75,7 @@ class TimedWait {
   // Repeats a call that sets errno while it is the simulator that interrupts it.
   template <class Call>
   auto Run(Call call) {
-    for (;;) {
+    for (const int saved = errno;; errno = saved) {
       state_.is_interrupted = false;
       const auto result = call();
       if (result != -1 || errno != EINTR || !state_.is_interrupted) return result;
@@ -90,7 +98,6 @@ class TimedWait {
 
   State& state_;
   const std::int64_t outer_deadline_;  // of a wait that a signal handler has interrupted
-  const Kind kind_;
   sigset_t mask_ = {};
   bool was_blocked_ = false;
 };

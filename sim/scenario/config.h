@@ -330,6 +330,7 @@ struct ProgramsConfig {
   // Not from keys of the file:
   std::uint32_t clients = 0;
   std::uint64_t seed = 0;
+  std::int64_t epoch_ms = kDefaultEpochMs;
 };
 
 struct CheckConfig {

@@ -13,6 +13,8 @@
 namespace quorate::sim {
 
 inline constexpr std::uint32_t kMaxProgramClients = 64;
+// The Unix time at which a run starts, unless it has a date of its own: a day in 2023.
+inline constexpr std::int64_t kDefaultEpochMs = 1'700'000'000'000;
 
 // From the command line. An empty command does nothing and succeeds.
 struct ProgramCommands {
@@ -21,6 +23,8 @@ struct ProgramCommands {
   std::string check = {};
   std::uint32_t clients = 0;  // 0: the default
   std::uint64_t timeout_s = 10;
+  // --date: the Unix time at which the programs start, or kRealDate (sim/cli/program_date.h).
+  std::optional<std::int64_t> date_ms = {};
   bool kills = false;  // --kill: clients are killed even if the scenario has no programs.kill
   bool is_concurrent = false;   // --concurrent: two runs of one seed may differ
   bool is_paced = false;        // --real-time: every program is ProgramClock::kPaced
@@ -110,6 +114,7 @@ struct ProgramScript {
   std::uint64_t seed = 0;     // QUORATE_SEED
   std::vector<ProgramFault> faults = {};
   std::vector<ProgramStep> steps = {};  // in the order in which the simulator took them
+  std::int64_t epoch_ms = kDefaultEpochMs;
   friend bool operator==(const ProgramScript&, const ProgramScript&) = default;
 };
 

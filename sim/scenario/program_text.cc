@@ -47,6 +47,8 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     field.EndLeadingKeys();
     clients_ = self.clients;
     field("seed", self.seed, kAlwaysWritten, AsHex{});
+    field("epoch_ms", self.epoch_ms, OmitIf(self.epoch_ms == kDefaultEpochMs),
+          AsCount(900'000'000'000, 4'200'000'000'000));
     field("faults", self.faults, kAlwaysWritten, AsLines{6});
     field("steps", self.steps, kAlwaysWritten, AsLines{6});
   }

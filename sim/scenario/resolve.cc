@@ -73,6 +73,7 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
   if (scenario.script) {
     programs.clients = scenario.script->programs.clients;
     programs.seed = scenario.script->programs.seed;
+    programs.epoch_ms = scenario.script->programs.epoch_ms;
   } else if (!scenario.programs.client.empty()) {
     programs.clients = scenario.programs.clients == 0 ? kDefaultClients : scenario.programs.clients;
     programs.seed = config.seed;

@@ -47,6 +47,7 @@ void Shrinker::Accept(RunConfig smaller, const Found& found) {
   ++accepted_;
   best_ = std::move(smaller);
   best_.script->programs.steps = found.steps;
+  best_.script->programs.epoch_ms = found.epoch_ms;
   failure_ = found.failure;
 }
 

@@ -41,7 +41,8 @@ class Shrinker {
   struct Found {
     std::size_t place = 0;
     Failure failure;
-    std::vector<ProgramStep> steps = {};  // what its programs did
+    std::vector<ProgramStep> steps = {};      // what its programs did
+    std::int64_t epoch_ms = kDefaultEpochMs;  // and when
   };
   // The first of the candidates that fails with the fingerprint; nullopt: none does.
   using Evaluate = absl::FunctionRef<std::optional<Found>(const std::vector<RunConfig>&)>;

@@ -81,6 +81,7 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   script.programs = recording.programs;
   script.programs.clients = config.programs.clients;
   script.programs.seed = config.programs.seed;
+  script.programs.epoch_ms = config.programs.epoch_ms;
   if (config.script) script.programs.faults = config.script->programs.faults;
   RunConfig resolved = config;
   resolved.seed = 0;
