@@ -10,6 +10,8 @@ namespace {
 
 constexpr std::size_t kBucketsPerCall = 32;
 constexpr std::size_t kBytesPerBucket = 64;  // besides its key
+constexpr std::size_t kMaxPastCounts = 16;
+constexpr std::size_t kMaxPastCountKeyBytes = 16 << 10;
 constexpr std::size_t kChangesPerRow = 4;  // a change has no large value, so it is cheaper to read
 
 std::int64_t KeysAddedBy(const ChangeRow& change) {
@@ -65,8 +67,14 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
       Reset(stored);
     if (bytes_ > max_bytes_) MergeNeighbours();
     if (bytes_ > max_bytes_) Reset(stored);
-    if (FollowTo(call, revision))
-      progress = {Sum(call, keys), ChangeKey(revision + 1, 0), ChangeKey(revision_ + 1, 0)};
+    PastCount* const earlier = FindPastCount(keys, revision);
+    if (earlier != nullptr && progress.rows_skipped < revision_ - revision) {
+      if (SkipTo(call, *earlier, keys.key)) return earlier->keys;
+      progress.rows_skipped += static_cast<std::int64_t>(call.spent.rows);
+    } else if (FollowTo(call, revision)) {
+      progress = {Sum(call, keys), ChangeKey(revision + 1, 0), ChangeKey(revision_ + 1, 0),
+                  progress.rows_skipped};
+    }
   }
   const auto undo = [&](const ChangeRow& change) {
     SOMETIMES(true, "history.count_of_the_past");
@@ -74,6 +82,8 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
   };
   const bool is_done =
       progress.sum && call.VisitChanges(progress.undo_from, progress.undo_to, undo);
+  if (is_done && call.table.status().ok() && std::cmp_greater(revision_ - revision, work.rows))
+    Remember({revision, std::string(keys.key), std::string(keys.end), progress.sum.value_or(0)});
   if (call.table.status().ok()) return is_done ? progress.sum : std::nullopt;
   // After a read that was refused because it needs the disk (row_loader.h), the next call continues from there.
   if (!absl::IsCancelled(call.table.status())) Reset(stored);
@@ -82,12 +92,48 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
 
 void KeyCounts::Reset(const StoredState& stored) {
   buckets_.clear();
+  past_counts_.clear();
   bytes_ = 0;
   known_keys_ = 0;
   Set("", std::nullopt);
   base_ = stored.meta.history.value_or(State{}).base;
   revision_ = Signed(stored.meta.revision);
   follow_from_.clear();
+}
+
+KeyCounts::PastCount* KeyCounts::FindPastCount(const KeyRange& keys, std::int64_t revision) {
+  // The first could not end the range that is skipped.
+  if (keys.key == kNoUpperBound || keys.key.size() > kMaxPastCountKeyBytes) return nullptr;
+  PastCount* nearest = nullptr;
+  for (PastCount& count : past_counts_) {
+    if (count.revision != revision || count.end != keys.end || count.from > keys.key) continue;
+    if (nearest == nullptr || count.from > nearest->from) nearest = &count;
+  }
+  return nearest;
+}
+
+void KeyCounts::Remember(PastCount count) {
+  if (count.from.size() + count.end.size() > kMaxPastCountKeyBytes) return;
+  if (past_counts_.size() == kMaxPastCounts) past_counts_.erase(past_counts_.begin());
+  past_counts_.push_back(std::move(count));
+}
+
+bool KeyCounts::SkipTo(Call& call, PastCount& count, std::string_view key) {
+  if (count.from == key) return true;
+  const RowOverlay rows(call.stored.map, call.stored.space, call.stored.meta.expired_before);
+  const std::string from = count.from;
+  bool is_complete = true;
+  View(rows, call.table, call.spans)
+      .ForEach({from, key}, count.revision, [&](std::string_view next, const RowView* row) {
+        is_complete = !call.is_spent() && call.table.status().ok();
+        if (!is_complete) return false;
+        call.spent = {call.spent.rows + 1,
+                      call.spent.bytes + (row == nullptr ? 0 : row->value.size())};
+        count.from.assign(next).push_back('\0');
+        count.keys -= row == nullptr ? 0 : 1;
+        return true;
+      });
+  return is_complete && call.table.status().ok();
 }
 
 bool KeyCounts::FollowTo(Call& call, std::int64_t revision) {

@@ -64,11 +64,17 @@ class HistorySpans : public ::testing::Test {
                 expected.contains(key) ? (Keys{{key, expected.at(key)}}) : Keys())
           << at;
     }
+    for (const std::string from : {"k", "k2", "k6", "k1"})
+      ASSERT_EQ(CountFrom(from, at), std::distance(expected.lower_bound(from), expected.end()))
+          << at;
+  }
+
+  std::int64_t CountFrom(const std::string& from, std::int64_t at) {
     KeyCounts::Progress progress;
     std::optional<std::int64_t> count;
-    while (!count)
-      count = counts_.Count(bed_.machine.stored(), {"k", "l"}, at, {3, 5'000}, progress).value();
-    ASSERT_EQ(count, std::ssize(expected)) << at;
+    for (count_calls_ = 0; !count; ++count_calls_)
+      count = counts_.Count(bed_.machine.stored(), {from, "l"}, at, {3, 5'000}, progress).value();
+    return *count;
   }
 
   // Replaying them leads from one copy to the last.
@@ -112,6 +118,7 @@ class HistorySpans : public ::testing::Test {
   Bed bed_;
   Dice dice_{1};
   KeyCounts counts_{1 << 20};
+  int count_calls_ = 0;
   std::map<std::int64_t, Keys> copies_{{1, {}}};
 };
 
@@ -144,6 +151,18 @@ TEST_F(HistorySpans, ReadsWatchesAndCountsMatchCopiesOfTheKeys) {
   }
   EXPECT_EQ(state().spans.single_bytes, 0U);
   EXPECT_GT(state().spans.open.first, 900);
+}
+
+TEST_F(HistorySpans, OnlyTheFirstPageOfAnOldListUndoesTheLaterChanges) {
+  Do(Configure{});
+  for (const char* const key : {"k1", "k2", "k3", "k4"}) Do(Write{key, "v"});
+  const std::int64_t listed_at = revision();
+  Do(Erase{{"k2"}});
+  for (int write = 0; write < 300; ++write) Do(Write{"k5", "v"});
+  EXPECT_EQ(CountFrom("k", listed_at), 4);
+  EXPECT_GT(count_calls_, 20);
+  EXPECT_EQ(CountFrom("k3", listed_at), 2);
+  EXPECT_EQ(count_calls_, 1);
 }
 
 TEST_F(HistorySpans, AtItsRetentionAHistoryLosesOnlyWholeSpans) {
