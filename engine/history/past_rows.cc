@@ -18,6 +18,7 @@ constexpr int kMaxFollowedChanges = 8;
 constexpr std::int64_t kFewChanges = 3;
 // Two indexes nearly always have a key that changes often.
 constexpr std::size_t kIndexesBeforeFollowing = 2;
+constexpr std::size_t kMaxRecentIndexes = 4;
 
 // Zeros for a row that was written without a history.
 RowRevisions RevisionsIn(std::string_view stored) {
@@ -44,14 +45,42 @@ std::optional<std::string> PastRows::Find(std::string_view key, std::int64_t rev
   if (follows_first) {
     if (std::optional<std::string> row = FollowChanges(key, revision, last.modified)) return row;
   }
+  const bool is_deleted = spans_.is_on() && current.empty();
+  if (is_deleted) {
+    if (std::optional<std::string> row = SearchRecent(key, revision)) return row;
+  }
   std::size_t searched = 0;
   for (const std::string& prefix : IndexesAfter(revision)) {
     // If the read only lacks a page from the disk, each further search would have one more loaded.
     if (!table_.status().ok()) break;
-    TableCursor index(table_, PastKey(prefix, key, kAfterEveryRevision), 1);
-    if (index.Seek(PastKey(prefix, key, revision + 1))) return Resolve(index.key(), index.value());
+    if (std::optional<std::string> row = Search(prefix, key, revision)) {
+      if (!is_deleted) return row;
+      std::erase(recent_, prefix);
+      if (recent_.size() == kMaxRecentIndexes) recent_.pop_back();
+      recent_.insert(recent_.begin(), prefix);
+      return row;
+    }
     if (++searched != kIndexesBeforeFollowing || follows_first || last.writes <= 1) continue;
     if (std::optional<std::string> row = FollowChanges(key, revision, last.modified)) return row;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> PastRows::Search(const std::string& index, std::string_view key,
+                                            std::int64_t revision) const {
+  TableCursor rows(table_, PastKey(index, key, kAfterEveryRevision), 1);
+  if (!rows.Seek(PastKey(index, key, revision + 1))) return std::nullopt;
+  return Resolve(rows.key(), rows.value());
+}
+
+// A change that replaces the row of exactly that revision is the first one after it.
+std::optional<std::string> PastRows::SearchRecent(std::string_view key,
+                                                  std::int64_t revision) const {
+  for (auto index = recent_.begin(); index != recent_.end() && table_.status().ok(); ++index) {
+    std::optional<std::string> row = Search(*index, key, revision);
+    if (!row || row->empty() || RevisionsIn(*row).modified != revision) continue;
+    std::rotate(recent_.begin(), index, index + 1);
+    return row;
   }
   return std::nullopt;
 }

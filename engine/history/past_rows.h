@@ -3,6 +3,7 @@
 // Model: each span has an index by key, and the 'p' rows of single changes serve as the oldest such index. A search goes
 //   through those that hold later revisions, from the oldest to the newest. A key that rarely changes would be missing
 //   from most of them. Each of its rows names the change that wrote it, so those are followed instead.
+//   A deleted key has no row. Keys of one age tend to be deleted together, so the indexes that had the last ones come first.
 // Errors: reported to the table.
 #pragma once
 #include <cstdint>
@@ -32,6 +33,10 @@ class PastRows {
   std::vector<std::string> IndexesAfter(std::int64_t revision) const;
   // What the change that a row of an index names has replaced.
   std::string Resolve(std::string_view index_key, std::string_view index_value) const;
+  std::optional<std::string> Search(const std::string& index, std::string_view key,
+                                    std::int64_t revision) const;
+  // nullopt: none of `recent_` has the key's first change after `revision`.
+  std::optional<std::string> SearchRecent(std::string_view key, std::int64_t revision) const;
   // Goes back from change to change. nullopt: it has given up.
   std::optional<std::string> FollowChanges(std::string_view key, std::int64_t revision,
                                            std::int64_t last_change) const;
@@ -39,6 +44,7 @@ class PastRows {
   const StagedTable& table_;
   const Spans spans_;
   mutable std::vector<std::int64_t> starts_;  // of all spans, once they are needed
+  mutable std::vector<std::string> recent_;   // indexes that had deleted keys, the latest first
 };
 
 // Walks over the keys that the indexes list. Some of them have not changed since the revision.
