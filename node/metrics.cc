@@ -30,6 +30,17 @@ void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
     if (const std::optional<Duration> error = agreed.ErrorOf(one.first, now))
       page.Add(Label("member", std::to_string(one.first.value())), SecondsOf(*error));
   }
+  page.Begin("clock_lag_seconds", "gauge",
+             "Estimate of how far link delays keep this node behind cluster time. Eventual writes "
+             "allow for it.");
+  page.Add("", SecondsOf(agreed.lag()));
+  const UnreplicatedBytes unreplicated = host.replica().Unreplicated();
+  page.Begin("unreplicated_bytes", "gauge",
+             "Eventual writes in this node's logs that no majority is known to hold.");
+  page.Add("", unreplicated.used);
+  page.Begin("unreplicated_limit_bytes", "gauge",
+             "Above this many unreplicated bytes, the node refuses eventual puts.");
+  if (unreplicated.limit != kNoByteLimit) page.Add("", unreplicated.limit);
   page.Begin("member_change_pending_seconds", "gauge",
              "For how long a membership change has been pending on this node; 0 if none is.");
   page.Add("",

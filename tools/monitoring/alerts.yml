@@ -51,7 +51,7 @@ groups:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
           description: The node accepts no writes. Free space, or check the disk.
       - alert: QuorateAlarm
-        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|member_change_blocked|cpu_starved|link_degraded|state_unrepairable"} == 1
+        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -214,6 +214,20 @@ groups:
         annotations:
           summary: "The compactions of {{ $labels.instance }} keep failing"
           description: Check the disk and its free space before writes are held back.
+      - alert: QuorateUnreplicatedWrites
+        expr: quorate_alarm{alarm="unreplicated_writes"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of space for writes that no majority holds"
+          description: Reconnect it before it refuses eventual puts. See long-outages.md.
+      - alert: QuorateFutureTimestamps
+        expr: quorate_alarm{alarm="future_timestamps"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses eventual writes because of future timestamps"
+          description: Correct its clock, and switch the namespace to strong and back. See clocks.md.
       - alert: QuorateMemberChangeBlocked
         expr: quorate_alarm{alarm="member_change_blocked"} == 1
         for: 5m

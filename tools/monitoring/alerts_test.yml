@@ -444,6 +444,32 @@ tests:
               description: Check the disk and its free space before writes are held back.
   - interval: 1m
     input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="future_timestamps"}', values: 0 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="future_timestamps"}', values: 0 1 0x40}
+    alert_rule_test:
+      - {alertname: QuorateFutureTimestamps, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateFutureTimestamps
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: future_timestamps, severity: critical}
+            exp_annotations:
+              summary: bad refuses eventual writes because of future timestamps
+              description: Correct its clock, and switch the namespace to strong and back. See clocks.md.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="unreplicated_writes"}', values: 0 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="unreplicated_writes"}', values: 0 1 0x40}
+    alert_rule_test:
+      - {alertname: QuorateUnreplicatedWrites, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateUnreplicatedWrites
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: unreplicated_writes, severity: critical}
+            exp_annotations:
+              summary: bad is running out of space for writes that no majority holds
+              description: Reconnect it before it refuses eventual puts. See long-outages.md.
+  - interval: 1m
+    input_series:
       - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="member_change_blocked"}', values: 0 1x40}
       - {series: 'quorate_alarm{job="quorate",instance="good",alarm="member_change_blocked"}', values: 0 1 0x40}
     alert_rule_test:
