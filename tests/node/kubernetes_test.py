@@ -88,7 +88,9 @@ class KubernetesTest(unittest.TestCase):
         self.assertGreater(SET['replicas'] - budget['maxUnavailable'], SET['replicas'] / 2)
         self.assertEqual((headless['clusterIP'], headless['publishNotReadyAddresses']), ('None', True))
         self.assertEqual((SET['podManagementPolicy'], SET['updateStrategy']), ('Parallel', {'type': 'OnDelete'}))
-        for service in (headless, OBJECTS['Service', 'quorate-client']['spec']):
+        eventual = OBJECTS['Service', 'quorate-eventual']['spec']
+        self.assertTrue(eventual['publishNotReadyAddresses'])
+        for service in (headless, eventual, OBJECTS['Service', 'quorate-client']['spec']):
             self.assertEqual(service['selector'], labels)
             self.assertLessEqual({(port['name'], port['port']) for port in service['ports']}, set(PORTS.items()))
 

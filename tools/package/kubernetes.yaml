@@ -41,6 +41,19 @@ spec:
   ports:
     - {name: client, port: 7001}
 ---
+# For clients that use only eventual namespaces: all pods, because none is ready without a quorum. A pod has one readiness
+# probe, so this Service cannot go by /readyz/eventual; a load balancer in front of it can.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-eventual
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: client, port: 7001}
+---
 # Limits drains and kubernetes-update.sh together to one unavailable pod.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
