@@ -27,6 +27,10 @@ RUNBOOKS = {
         **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
         'Updates': 'kube_update_test.py',
     },
+    'long-outages.md': {
+        'Disk space without a majority': 'partition_space_test.py',
+        'Backups without a quorum': 'no_quorum_test.py:a_lone_node',
+    },
     'members.md': {
         'Membership': 'runbooks_test.py:add_and_remove runbooks_test.py:replace_a runbooks_test.py:move runbooks_test.py:remove',
         'Refused and pending changes': 'availability_test.py:a_removal availability_test.py:a_pending '
@@ -88,6 +92,7 @@ REFERENCE_SECTIONS = {
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
     'kubernetes.md': ['Kubernetes'],
+    'long-outages.md': ['Long outages', 'What an absence costs', 'What to watch', 'When the member returns'],
     'members.md': ['How it works', 'Eventual namespaces', 'Host names and unreachable peers'],
     'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Log', 'Exit codes'],
     'repair.md': ['Repair'],

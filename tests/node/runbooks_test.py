@@ -17,7 +17,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-from admin_api import metrics, move_leader, wait_until_ready
+from admin_api import get, health, is_ready, metrics, move_leader, wait_until_ready
 from common import wait_until
 from local_cluster import Cluster
 
@@ -356,7 +356,7 @@ class ClocksTest(Runbook):
         with open(self.directory / 'clock', 'r+b') as file:
             file.write(struct.pack('q', seconds))
 
-    def test_a_node_that_refuses_eventual_writes(self):
+    def write_a_day_ahead(self):
         self.create()
         with self.cluster.client(1) as client:
             wait_until(lambda: b'cluster_version:1' not in client('INFO'), 'the cluster version has risen')
@@ -368,11 +368,36 @@ class ClocksTest(Runbook):
             self.cluster.start(NODE, 1)
         with self.cluster.client(1, 'carts') as client:
             client.retry('SET', 'from the future', 1)
+            for number in range(1100):  # more entries than a member may lack before a switch
+                client.retry('SET', 'counter', number)
             self.cluster.start(NODE, 2, 3)
             wait_until(lambda: client('SET', 'refused', 1).startswith('CLOCKSKEWED'), 'node 1 refuses eventual writes')
-            self.set_clock(0)
-            reset = documented('clocks.md', 'redis-cli -p 7001 CLUSTER.RESETCLOCK')
-            wait_until(lambda: re.fullmatch(r'-?\d+\n', self.shell(reset)), 'the clock is reset')
+        self.set_clock(0)
+
+    def test_a_node_that_refuses_eventual_writes(self):
+        self.write_a_day_ahead()
+        wait_until_ready(self.cluster, 2, 3)
+        self.assertTrue(self.alarm(1, 'future_timestamps'))
+        self.assertFalse(is_ready(self.cluster, 1))
+        self.assertEqual(get(self.cluster, 1, '/readyz/eventual').status, 503)
+        self.assertEqual(health(QUORATE, self.cluster)[0], 1)
+        reset = documented('clocks.md', 'redis-cli -p 7001 CLUSTER.RESETCLOCK')
+        wait_until(lambda: 'add FORCE' in self.shell(reset), 'the reset is refused')
+        for mode in ('strong', 'eventual'):
+            self.shell(documented('clocks.md', f'quorate ns mode carts {mode}'))
+        self.assert_serve(1, 2, 3)
+        self.assertFalse(self.alarm(1, 'future_timestamps'))
+        with self.cluster.client(2, 'carts') as client:
+            self.assertEqual(client.retry('MGET', 'from the future', 'counter'), [b'1', b'1099'])
+            client.retry('SET', 'counter', 'now')
+            self.assertEqual(client.retry('GET', 'counter'), b'now')
+        with self.cluster.client(2) as client:
+            self.assertGreater(client.retry('TTL', 'for an hour'), 3000)
+
+    def test_a_node_that_refuses_eventual_writes_is_forced(self):
+        self.write_a_day_ahead()
+        with self.cluster.client(1) as client:
+            client.retry(*documented('clocks.md', 'CLUSTER.RESETCLOCK FORCE').split())
         self.assert_serve(1, 2, 3)
         with self.cluster.client(2, 'carts') as client:
             wait_until(lambda: client('GET', 'from the future') == b'1', 'node 2 accepts the write')
