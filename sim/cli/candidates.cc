@@ -14,6 +14,7 @@
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
 #include "sim/report/page.h"
+#include "sim/scenario/aim_generator.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/elsewhere.h"
@@ -260,7 +261,7 @@ std::optional<Candidates::Resolved> Candidates::OfSimplerScenario(const Resolved
     return found.has_value();
   };
   progress_.pass = "simplifying the scenario";
-  Scenario best = task_.scenario;
+  Scenario best = PlanAimedRun(task_.scenario, task_.seed);
   for (const ScenarioEdit& edit : EditsOf(best)) {
     for (Scenario simpler = best; !OutOfTime() && edit(simpler) && fails(simpler);) best = simpler;
   }

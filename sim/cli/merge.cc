@@ -123,6 +123,7 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
   sum.out_of_time = sum.out_of_time || more.out_of_time;
   sum.interrupted = sum.interrupted || more.interrupted;
   AddCounters(sum.injected, more.injected);
+  AddCounters(sum.aimed, more.aimed);
   AddCounters(sum.checked, more.checked);
   AddCounters(sum.operations, more.operations);
   AddCounters(sum.ignored, more.ignored);

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "sim/cli/aimed_pairs.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/injected_faults.h"
 #include "sim/cli/report.h"
@@ -118,6 +119,8 @@ std::vector<std::string> StatisticsOf(const Summary& summary) {
         Cat(Counted(NonZeroOf(summary.checked()), "check"), " evaluated, ", summary.marks().size(),
             " of ", KnownMarks().size(), " marks reached; --verbose lists them")));
   }
+  if (const Counters& aimed = summary.totals().aimed; !aimed.empty())
+    lines.push_back(Labelled("aimed", SummarizeAimedPairs(aimed)));
   if (summary.twins() > 0) lines.push_back(Labelled("run twice", Grouped(summary.twins())));
   lines.push_back(Labelled("digest", Render(summary.digest())));
   return lines;
@@ -234,7 +237,7 @@ std::string RenderActivity(const RunResult& result) {
         Labelled("found", CutText(Printable(GroupNames().Substitute(result.violation->what)), 400));
   return text + IgnoredLines(result.ignored, WhyIgnored(result), 2) +
          FigureLines(result.clients, kMaxListedNamespaces) +
-         CounterLines("faults", result.injected, 10) +
+         CounterLines("aimed", result.aimed, 2) + CounterLines("faults", result.injected, 10) +
          CounterLines("operations", WithPlainOutcomes(result.operations), 4) +
          CounterLines("marks", result.marks, 17) +
          Labelled("checks",

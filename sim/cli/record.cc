@@ -17,7 +17,7 @@ void WorkerFields(T& self, auto& fields) {
     fields(self.verdict, self.violation, self.excuse, self.certificate, self.events,
            self.virtual_ns, self.digest.value, self.injected, self.checked, self.marks,
            self.operations, self.ignored, self.states.clusters, self.states.nodes, self.clients,
-           self.warnings, self.hazards, self.sightings);
+           self.warnings, self.hazards, self.sightings, self.aimed);
   } else if constexpr (MaybeConst<T, Violation>) {
     fields(self.id, self.what, self.event);
   } else if constexpr (MaybeConst<T, Excuse>) {

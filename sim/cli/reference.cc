@@ -6,6 +6,7 @@
 #include "engine/base/match.h"
 #include "sim/scenario/fields.h"
 #include "sim/scenario/mark_table.h"
+#include "sim/scenario/protocol_steps.h"
 #include "sim/scenario/schedule_table.h"
 #include "sim/scenario/text.h"
 
@@ -98,6 +99,18 @@ std::string ActionTable() {
   return text;
 }
 
+std::string StepList() {
+  std::string text = "`aim.at` takes a protocol, or one step as `PROTOCOL.STEP`.\n";
+  std::string_view protocol;
+  for (const ProtocolStep& step : ProtocolSteps()) {
+    const bool is_first = protocol != ProtocolOf(step.name);
+    protocol = ProtocolOf(step.name);
+    text += Cat(is_first ? Cat("\n* `", protocol, "`: `") : ", `",
+                step.name.substr(protocol.size() + 1), "`");
+  }
+  return text + "\n";
+}
+
 std::string MarkTable() {
   std::string text = "A run reaches each mark when the following has happened.\n\n";
   for (const KnownMark& mark : KnownMarks()) text += Cat("* `", mark.name, "`: ", mark.about, "\n");
@@ -132,7 +145,7 @@ std::string ReferencePage() {
       "With `off`, that share of runs omits the entry. Such an entry may name a node that only "
       "some runs have; the others\n"
       "omit it.\n\n",
-      ActionTable(), "\n## Marks\n\n", MarkTable());
+      ActionTable(), "\n## Protocol steps\n\n", StepList(), "\n## Marks\n\n", MarkTable());
 }
 
 }  // namespace quorate::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/cli/aimed_pairs.h"
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/not_reached.h"
@@ -304,6 +305,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += RenderMarks(summary);
   text += RenderCoverage(summary);
   text += RenderFeaturePairs(summary);
+  text += RenderAimedPairs(summary.totals().aimed);
   text += RenderNotReached(summary);
   // Failures first, so that excused runs cannot push them out of the table.
   std::vector<Finding> findings = summary.findings();
@@ -335,6 +337,7 @@ std::string RenderResult(const RunResult& result) {
   text += Cat("events       ", Grouped(result.events), "\nsimulated    ",
               RenderSpan(result.virtual_ns), "\ndigest       ", Render(result.digest), "\n");
   text += RenderCounters("injected", result.injected);
+  text += RenderAimedPairs(result.aimed);
   text += RenderCounters("checked", result.checked);
   text += RenderCounters("client operations", WithPlainOutcomes(result.operations));
   text += RenderClients(result.clients);

@@ -14,6 +14,7 @@
 
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
+#include "sim/cli/file_order.h"
 #include "sim/cli/not_reached.h"
 #include "sim/cli/report.h"
 #include "sim/scenario/record_fields.h"
@@ -142,6 +143,7 @@ void SuiteFields(auto& totals, auto& extras, auto& field) {
   field("digest", totals.digest);
   field.Derived("verdicts", VerdictsOfSuite);
   field("injected", totals.injected);
+  field("aimed", totals.aimed, OmitIf(totals.aimed.empty()));
   field("checked", totals.checked);
   field("operations", totals.operations);
   field("left_out", totals.origin.options);
@@ -164,6 +166,7 @@ void ShardFields(auto& totals, auto& extras, auto& field) {
   field("program", totals.origin.program);
   field.Extend("files", totals.files, [](auto& file, auto& more) {
     more("path", file.path);
+    more("weight", file.weight, OmitIf(file.weight == kDefaultWeight));
     more("required_marks", file.required_marks);
     more("marks_after_runs", file.marks_after_runs);
     more("clients", file.clients, kAlwaysWritten);
@@ -350,13 +353,17 @@ void RestoreRuns(ReportReader& in, const ReportExtras& extras, SuiteTotals& tota
   const std::uint64_t most =
       shard.index < totals.seeds ? (totals.seeds - shard.index - 1) / shard.of + 1 : 0;
   std::uint64_t by_file = 0;
-  for (const FileSummary& file : totals.files) by_file += file.runs;
+  for (const FileSummary& file : totals.files) {
+    by_file += file.runs;
+    in.Check(file.weight > 0 && file.weight <= kMaxWeight, "weight");
+  }
   in.Check(extras.runs <= std::min(most, kMostRuns) && by_file == extras.runs, "runs");
   if (!in.Check(!extras.explored || extras.explored->size() == extras.runs, "explored")) return;
   totals.origin.is_exploration = extras.explored.has_value();
+  const FileOrder order(totals.files);
   for (std::uint64_t place = 0; place < extras.runs; ++place) {
     const std::uint64_t number = shard.index + place * shard.of;
-    totals.runs.push_back({number, number % totals.files.size(), extras.first_seed + number});
+    totals.runs.push_back({number, order.FileOf(number), extras.first_seed + number});
     if (!extras.explored) continue;
     RunLine& run = totals.runs.back();
     std::istringstream words((*extras.explored)[place]);

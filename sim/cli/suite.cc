@@ -14,6 +14,7 @@
 #include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
 #include "sim/cli/corpus.h"
+#include "sim/cli/file_order.h"
 #include "sim/cli/interrupt.h"
 #include "sim/cli/narrate.h"
 #include "sim/cli/outputs.h"
@@ -254,7 +255,7 @@ class Suite {
   Task TaskAt(std::uint64_t place) const {
     if (explorer_) return explored_[place - summary_.runs().size()];
     const std::uint64_t number = NumberOf(place);
-    return {number, number % scenarios_.size(), first_seed_ + number};
+    return {number, order_.FileOf(number), first_seed_ + number};
   }
 
   Scenario ScenarioOf(std::uint64_t file, const Variation& variation) const {
@@ -369,7 +370,7 @@ class Suite {
   // A suite of one is told as a story.
   void TellTheRun() {
     const std::uint64_t number = args_.shard;
-    const Scenario& scenario = scenarios_[number % scenarios_.size()];
+    const Scenario& scenario = scenarios_[order_.FileOf(number)];
     const std::uint64_t seed = first_seed_ + number;
     const auto run = [&](std::ostream& trace) {
       RunSettings settings;
@@ -474,6 +475,7 @@ class Suite {
   const RunArgs& args_;
   const CliWorld& world_;
   std::vector<Scenario> scenarios_;
+  const FileOrder order_{scenarios_};
   Summary summary_;
   std::uint64_t first_seed_;
   std::optional<Explorer> explorer_;

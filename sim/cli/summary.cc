@@ -136,6 +136,7 @@ Summary::Summary(const std::vector<Scenario>& scenarios, Origin origin, std::uin
     file.path = std::filesystem::absolute(scenario.file, error).lexically_normal().string();
     if (error) file.path = scenario.file;
     file.hash = scenario.hash;
+    file.weight = scenario.weight;
     file.required_marks = scenario.required_marks;
     // The shares describe the scenario with all its faults.
     if (std::ranges::count(totals_.origin.options, "--without") == 0)
@@ -157,6 +158,7 @@ void Summary::Add(const RunRecord& record) {
   file.events += result.events;
   totals_.virtual_ns += result.virtual_ns;
   AddTo(totals_.injected, result.injected);
+  AddTo(totals_.aimed, result.aimed);
   AddTo(totals_.checked, result.checked);
   AddTo(totals_.operations, result.operations);
   AddTo(totals_.ignored, result.ignored);

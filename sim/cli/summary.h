@@ -72,6 +72,7 @@ struct FileSummary {
   std::string file;  // as it was named on the command line
   std::string path;  // from the root, so that a line with it works anywhere
   Digest hash;       // of its text
+  std::uint64_t weight = kDefaultWeight;
   std::vector<std::string> required_marks;
   std::uint64_t marks_after_runs = 0;
   std::map<std::string, std::int64_t> mark_shares;
@@ -135,6 +136,7 @@ struct SuiteTotals {
   bool out_of_time = false;  // fewer runs were made than were asked for, for want of time
   bool interrupted = false;  // fewer, because somebody interrupted
   Counters injected;
+  Counters aimed;
   Counters checked;
   Counters operations;
   Counters ignored;

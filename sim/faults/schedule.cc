@@ -31,14 +31,19 @@ void ScheduledFaults::Inject(FaultId id) {
   const ScheduleEntry& entry = shared_.config.schedule[index];
   const bool is_operation = std::holds_alternative<OperationAction>(entry.action);
   if (injector_.is_frozen() || (!is_operation && shared_.branch.Omits(index))) return;
+  Apply(id, entry);
+}
+
+bool ScheduledFaults::Apply(FaultId id, const ScheduleEntry& entry) {
   if (shared_.trace.textual()) TraceEntry(entry);
   const std::string name = NameOf(entry.action);
   if (ActiveFault fault{id}; injector_.Begin(fault, entry.action, entry.for_ns)) {
     shared_.injected.Add("scheduled." + name);
     injector_.Keep(std::move(fault), entry.for_ns);
-  } else if (shared_.trace.textual()) {
-    shared_.trace.Say("scheduled " + name + " finds nothing to do");
+    return true;
   }
+  if (shared_.trace.textual()) shared_.trace.Say("scheduled " + name + " finds nothing to do");
+  return false;
 }
 
 // Reports read this line: `scheduled n2 {"at": "3s", "do": "pause", …}`.

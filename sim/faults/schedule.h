@@ -13,6 +13,8 @@ class ScheduledFaults {
   void Start();
   // For an event of kind kFault, whose slot is `id`.
   void Inject(FaultId id);
+  // Injects any entry now. Returns whether it had an effect.
+  bool Apply(FaultId id, const ScheduleEntry& entry);
   // After every event.
   void OnMarks();
 

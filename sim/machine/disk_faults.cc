@@ -227,7 +227,7 @@ bool DiskFaults::OnStarting() {
   shared_.edges.OnAccepted(id_, /*log_lost=*/lost_ == Loss::kAll);
   if (lost_ == Loss::kAll) return false;
   ClearIfRepaired();
-  if (std::ranges::any_of(shared_.config.schedule, RestoresOldMap))
+  if (shared_.config.aim.is_on() || std::ranges::any_of(shared_.config.schedule, RestoresOldMap))
     map_at_boot_ = disk_.map.DurableImage();
   return true;
 }

@@ -18,7 +18,7 @@ Choice BackendChoice(const Shared& shared, std::string_view site, NodeId node) {
 }
 
 bool MayDamageDisks(const RunConfig& config) {
-  return config.disk.damage.mtbf_ns.Highest() > 0 ||
+  return config.disk.damage.mtbf_ns.Highest() > 0 || config.aim.is_on() ||
          std::ranges::any_of(config.schedule, [](const ScheduleEntry& entry) {
            return std::holds_alternative<DamageAction>(entry.action);
          });

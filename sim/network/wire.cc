@@ -128,6 +128,7 @@ std::optional<Wire::Flight<Body>> Wire::Take(Slab<Flight<Body>>& slab, std::uint
 }
 
 void Wire::Send(Frame frame) {
+  if (observer_) observer_(frame);
   Flight<Frame> flight;
   flight.from = shared_.EndpointOf(SenderOf(frame));
   flight.to = shared_.EndpointOf(ReceiverOf(frame));

@@ -7,8 +7,10 @@
 // Units: bytes are those on the wire, about. Errors: none.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/effect.h"
@@ -30,6 +32,10 @@ class Wire {
   LinkName NameOfLink(Endpoint from, Endpoint to) const;
   std::vector<DirectedLink> EndpointsOf(const std::vector<LinkName>& links) const;
 
+  // `observer` sees each frame as it is sent.
+  void ObserveFrames(std::function<void(const Frame&)> observer) {
+    observer_ = std::move(observer);
+  }
   void Send(Frame frame);
   void Send(ClientCall call);
   void Send(ClientAnswer answer);
@@ -65,6 +71,7 @@ class Wire {
   Slab<Flight<ClientCall>> calls_;
   Slab<Flight<ClientAnswer>> answers_;
   std::vector<Choice> codec_;  // by receiver
+  std::function<void(const Frame&)> observer_;
 };
 
 }  // namespace quorate::sim

@@ -14,6 +14,7 @@ bool NamesLink(const std::vector<LinkName>& links, const LinkName& link) {
 
 // Whether a scenario says anywhere that a disk is to lose or spoil what it holds.
 bool DamageIsConfigured(const RunConfig& config) {
+  if (config.aim.is_on()) return true;
   if (!config.process.wipe_parts.AlwaysZero() || !config.disk.corrupt_row_parts.AlwaysZero())
     return true;
   const bool scheduled =

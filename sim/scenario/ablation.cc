@@ -6,6 +6,7 @@
 
 #include "sim/scenario/fields.h"
 #include "sim/scenario/nearest.h"
+#include "sim/scenario/schedule_table.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/value.h"
 
@@ -140,6 +141,11 @@ absl::Status Ablate(const Ablation& ablation, Scenario& scenario) {
     for (const std::size_t place : PlacesOf(path)) {
       const Field& field = Fields()[place];
       scenario.settings[place] = IsLimit(field) ? DefaultOf(field) : Setting{};
+      if (scenario.aim.is_on()) scenario.aim.is_given[place] = true;
+    }
+    for (const ActionSpec& action : ScheduleActions()) {
+      if (Cat(TraitsOf(action.prototype).random_key, ".").starts_with(Cat(path, ".")))
+        std::erase(scenario.aim.faults, action.name);
     }
   }
   const std::string empty = ablation.without.empty() ? "" : EmptyShares(scenario);

@@ -21,6 +21,7 @@
 #include "engine/raft/configuration.h"
 #include "sim/check/ids.h"
 #include "sim/scenario/actions.h"
+#include "sim/scenario/aim.h"
 #include "sim/scenario/draw.h"
 #include "sim/scenario/script.h"
 #include "sim/scenario/variation.h"
@@ -381,6 +382,7 @@ struct RunConfig {
   WorkloadConfig workload;
   ProgramsConfig programs;
   std::vector<ScheduleEntry> schedule;
+  Aim aim;
   CheckConfig checks;
   std::vector<Branch> branches;
   std::int64_t chaos_cut_ns = 0;  // by which a variation has shortened `time.horizon_ns`

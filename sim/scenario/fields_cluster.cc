@@ -195,6 +195,10 @@ void AddGeneralFields(std::vector<Field>& fields) {
       "\"latency\": {\"west\": \"30ms\"}}`. `clients` is the zone's share of the clients "
       "(default 1). `latency` is one way, is needed once for each pair of zones, and adds to "
       "the network's.");
+  Add(fields, "weight",
+      OfScenario{[](Scenario& s, std::int64_t v) { s.weight = static_cast<std::uint64_t>(v); }},
+      Number(std::to_string(kDefaultWeight), 1, kMaxWeight),
+      "A suite divides its seeds among its files in proportion to this number (default 10).");
   AddTime(fields);
 }
 

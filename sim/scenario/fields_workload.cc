@@ -172,6 +172,10 @@ void AddWorkloadFields(std::vector<Field>& fields) {
   AddProgramFields(fields);
   AddSpecial(fields, "schedule", ScheduleSchema(),
              "A list of [actions](#schedule-actions), each at a time or when a mark is reached.");
+  AddSpecial(fields, "aim", AimSchema(),
+             "Makes each run start a protocol, and aims faults at its steps. An object: `at` lists "
+             "[protocols or steps](#protocol-steps), and `faults` lists actions; both default to "
+             "all. The seed also chooses settings that the file leaves out.");
 }
 
 void AddCheckFields(std::vector<Field>& fields) {

@@ -16,6 +16,7 @@
 #include "sim/scenario/nearest.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/schedule.h"
+#include "sim/scenario/schedule_table.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/units.h"
@@ -136,7 +137,8 @@ class ScenarioReader {
     } else {
       // They speak of nodes and namespaces, which may stand further down.
       REQUIRE(path == "script" || path == "schedule" || path == "checks.linearizable" ||
-              path == "checks.converges" || path == "checks.clients" || path == "zones");
+              path == "checks.converges" || path == "checks.clients" || path == "zones" ||
+              path == "aim");
     }
   }
 
@@ -241,6 +243,13 @@ class ScenarioReader {
     }
     if (const Json* const schedule = in.json.Find("schedule"))
       in.Assign(scenario_.schedule, ReadSchedule("schedule", *schedule, scope));
+    if (const JsonInput aim = in.Member("aim"); in.Has("aim")) {
+      aim.Check(!resolved_, "has no effect in a resolved scenario: `schedule` has its faults");
+      aim.Check(scope.fewest_nodes > 1, "needs at least 2 nodes in cluster.nodes");
+      scenario_.aim.is_over_budget = MayExceedBudget();
+      scenario_.aim.is_given = named_;
+      ReadAim(aim, scenario_.aim);
+    }
     const JsonInput checks = in.Member("checks");
     if (const Json* const bounds = checks.json.Find("clients"))
       in.Assign(scenario_.client_bounds, ReadClientBounds(*bounds, scope.namespaces));
@@ -263,6 +272,12 @@ class ScenarioReader {
     return scenario_.settings[static_cast<std::size_t>(place)].value;
   }
   const DrawRule& Rule(std::string_view path) const { return Value(path).mean; }
+
+  bool MayExceedBudget() const {
+    const int place = FindField("budget.over_budget");
+    REQUIRE(place >= 0);
+    return scenario_.settings[static_cast<std::size_t>(place)].flag;
+  }
 
   absl::Status CheckWhole() const {
     if (HighestOf(Rule("time.warm_up")) >= LowestOf(Rule("time.horizon"))) {
@@ -322,21 +337,14 @@ class ScenarioReader {
 
   // Faults after which nobody can promise anything are asked for twice. A resolved scenario is a record.
   absl::Status CheckWithinBudget() const {
-    const int place = FindField("budget.over_budget");
-    REQUIRE(place >= 0);
-    if (resolved_ || scenario_.settings[static_cast<std::size_t>(place)].flag)
-      return absl::OkStatus();
+    if (resolved_ || MayExceedBudget()) return absl::OkStatus();
     constexpr const char* kWhy = "requires \"over_budget\": true in budget";
     for (const char* path : {"process.old_image", "disk.lying_sync"}) {
       if (HighestOf(Rule(path)) > 0) return Complaint(path, kWhy);
     }
     if (LowestOf(Rule("budget.wiped")) == kAllNodes) return Complaint("budget.wiped", kWhy);
     for (std::size_t i = 0; i < scenario_.schedule.size(); ++i) {
-      const Action& action = scenario_.schedule[i].action;
-      const CrashAction* crash = std::get_if<CrashAction>(&action);
-      if (std::holds_alternative<OldImageAction>(action) ||
-          std::holds_alternative<LyingSyncAction>(action) ||
-          (crash != nullptr && crash->lose == Loss::kImage))
+      if (IsOverBudget(scenario_.schedule[i].action))
         return Complaint(Under(Under("schedule", i), "do"), kWhy);
     }
     return absl::OkStatus();

@@ -4,6 +4,7 @@
 
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
+#include "sim/scenario/aim_generator.h"
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/text.h"
@@ -114,6 +115,8 @@ void SetEraOptions(Options& options) {
 }  // namespace
 
 RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
+  if (scenario.aim.is_on() && scenario.aim.plan.empty())
+    return Draw(PlanAimedRun(scenario, seed), seed);
   const std::vector<Field>& fields = Fields();
   REQUIRE(scenario.settings.size() == fields.size());
   RunConfig config;
@@ -132,6 +135,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
+  config.aim = scenario.aim;
   if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);
   AddPrograms(scenario, config);
   config.zones = scenario.zones;

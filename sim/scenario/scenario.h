@@ -31,6 +31,9 @@ struct Setting {
   friend bool operator==(const Setting&, const Setting&) = default;
 };
 
+inline constexpr std::uint64_t kDefaultWeight = 10;
+inline constexpr std::uint64_t kMaxWeight = 10'000;
+
 struct Scenario {
   std::string file;  // as it was named on the command line
   std::string name;  // the file's stem if it says none
@@ -40,6 +43,8 @@ struct Scenario {
   std::vector<NamespaceConfig> namespaces;
   std::vector<ZoneConfig> zones;
   std::vector<ScheduleEntry> schedule;
+  Aim aim;
+  std::uint64_t weight = kDefaultWeight;  // its share of a suite's runs
   ClientBounds client_bounds;
   std::vector<std::string> linearizable{"*"};
   std::vector<std::string> converges{"*"};

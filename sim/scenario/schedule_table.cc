@@ -129,6 +129,13 @@ const std::vector<ActionSpec>& ScheduleActions() {
   return *actions;
 }
 
+bool IsOverBudget(const Action& action) {
+  const CrashAction* const crash = std::get_if<CrashAction>(&action);
+  return std::holds_alternative<OldImageAction>(action) ||
+         std::holds_alternative<LyingSyncAction>(action) ||
+         (crash != nullptr && crash->lose == Loss::kImage);
+}
+
 std::string ScheduleSchema() {
   std::vector<std::string> entries;
   for (const ActionSpec& action : ScheduleActions()) entries.push_back(SchemaOfEntry(action));

@@ -48,6 +48,7 @@ struct RunResult {
   std::int64_t virtual_ns = 0;         // simulated time
   Digest digest;                       // of the whole trace, rolling
   Counters injected;                   // by kind of fault: "network.drop", "process.crash", …
+  Counters aimed;                      // by "STEP FAULT" (sim/faults/aimed.h)
   Counters checked;                    // by checker id: how often it looked
   Counters marks;                      // SOMETIMES, by name
   Counters operations;                 // client operations by outcome: "ok", "fail", "info"

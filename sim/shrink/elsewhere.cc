@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/base/prf.h"
+#include "sim/scenario/aim_generator.h"
 
 namespace quorate::sim {
 namespace {
@@ -54,7 +55,7 @@ std::uint64_t SeedOfDraw(std::uint64_t first_seed, std::uint64_t nth) {
 
 RunConfig SmallerDraw(const Scenario& scenario, std::uint64_t first_seed, std::uint64_t nth) {
   const std::uint64_t seed = SeedOfDraw(first_seed, nth);
-  RunConfig config = Draw(scenario, seed);
+  RunConfig config = Draw(PlanAimedRun(scenario, first_seed), seed);
   const std::uint64_t bits = Mix(seed);
   Shrink(config);
   if (nth % 4 != 0) FewClients(config, bits);

@@ -86,6 +86,7 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   RunConfig resolved = config;
   resolved.seed = 0;
   resolved.branches.clear();
+  resolved.aim = {};
   resolved.chaos_cut_ns = 0;
   if (config.script) {
     script.cores = config.script->cores;

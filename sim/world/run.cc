@@ -73,6 +73,7 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   }
   result.checked = world.Checked();
   result.injected = world.Injected();
+  result.aimed = world.AimedPairs();
   result.ignored = PassedOver(shared.verdicts);
   result.marks = shared.marks.ByName();
   result.states = world.States();

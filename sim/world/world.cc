@@ -143,6 +143,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
     if (programs != nullptr && programs->AfterEvent()) phases_.EndChaos();
     bursts_.OnEvent(event);
     scheduled_faults_.OnMarks();
+    aimed_faults_.AfterEvent(event);
     coverage_.OnEvent(event);
     if (sightings_) sightings_->EndEvent(event.at, phases_.is_in_chaos());
     after_event();
@@ -193,7 +194,8 @@ bool World::Hand(const Event& event) {
     case EventKind::kFault:
       if (DeferDuringSetup(event)) return false;
       if (event.slot < kFirstScheduledFault) return random_faults_.OnEvent(event);
-      scheduled_faults_.Inject(event.slot);
+      event.slot < kFirstAimedFault ? scheduled_faults_.Inject(event.slot)
+                                    : aimed_faults_.Inject(event.slot);
       return true;
     case EventKind::kFaultEnd:
       return injector_.OnEvent(event);

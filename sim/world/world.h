@@ -11,6 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "sim/client/clients.h"
 #include "sim/faults/administrator.h"
+#include "sim/faults/aimed.h"
 #include "sim/faults/bursts.h"
 #include "sim/faults/random.h"
 #include "sim/faults/schedule.h"
@@ -47,6 +48,7 @@ class World {
   // What was injected and looked at, all parts together.
   Counters Injected() const;
   Counters Checked();
+  Counters AimedPairs() const { return aimed_faults_.Pairs(); }
   // The run so far as a scenario without chances. Requires: settings.resolve.
   RunConfig Resolved() const { return ResolveRun(shared_.config, *recording_, wire_); }
   AbstractStates States() const { return coverage_.States(); }
@@ -76,6 +78,7 @@ class World {
   Injector injector_{shared_, wire_, machines_, clients_};
   RandomFaults random_faults_{shared_, wire_, machines_, injector_};
   ScheduledFaults scheduled_faults_{shared_, injector_};
+  AimedFaults aimed_faults_{shared_, wire_, machines_, clients_, injector_, scheduled_faults_};
   Administrator administrator_;
   Phases phases_;
   Coverage coverage_;

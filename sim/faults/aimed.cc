@@ -1,0 +1,200 @@
+#include "sim/faults/aimed.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "sim/faults/aimed_action.h"
+#include "sim/scenario/protocol_steps.h"
+#include "sim/scenario/schedule_table.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+
+struct AimedFaults::Trigger {
+  bool has_fired() const { return occurrences > plan.skipped; }
+
+  const AimedStep& plan;
+  const ProtocolStep& step;
+  std::uint64_t occurrences = 0;
+  // At the last look:
+  std::map<std::pair<NodeId, GroupId>, bool> is_in_state = {};
+  std::uint64_t all_marks = 0;
+  std::uint64_t own_marks = 0;
+};
+
+struct AimedFaults::Fault {
+  const AimedStep& plan;
+  std::string_view name;
+  ActionTarget target;
+  std::uint64_t seed;
+  std::optional<Action> injected = {};
+};
+
+namespace {
+
+// Whether the node's disk permanently loses or changes data, in a way that no scrub repairs.
+bool DestroysData(const Action& action) {
+  const auto* const crash = std::get_if<CrashAction>(&action);
+  return std::holds_alternative<WipeAction>(action) ||
+         std::holds_alternative<CorruptAction>(action) ||
+         (crash != nullptr && crash->lose != Loss::kNothing);
+}
+
+// 0: the event was not a node's.
+NodeId NodeOfEvent(const Event& event) {
+  const bool is_of_client = event.kind == EventKind::kAnswer ||
+                            event.kind == EventKind::kClientTurn ||
+                            event.kind == EventKind::kClientTimeout;
+  return NodeId(is_of_client ? 0 : event.node);
+}
+
+}  // namespace
+
+AimedFaults::AimedFaults(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
+                         Injector& injector, ScheduledFaults& schedule)
+    : shared_(shared),
+      machines_(machines),
+      clients_(clients),
+      injector_(injector),
+      schedule_(schedule) {
+  for (const AimedStep& plan : shared.config.aim.plan)
+    triggers_.push_back({plan, FindProtocolStep(plan.step)});
+  if (!triggers_.empty()) wire.ObserveFrames([this](const Frame& frame) { OnSend(frame); });
+}
+
+AimedFaults::~AimedFaults() = default;
+
+bool AimedFaults::Concerns(const Trigger& trigger, GroupId group) const {
+  return trigger.plan.is_in_any_group || clients_.GroupOf(trigger.plan.name_space) == group;
+}
+
+void AimedFaults::OnSend(const Frame& frame) {
+  const auto* const batch = std::get_if<BatchFrame>(&frame);
+  if (batch == nullptr) return;
+  for (Trigger& trigger : triggers_) {
+    const auto* const sends = std::get_if<ProtocolStep::Sends>(&trigger.step.sign);
+    if (sends == nullptr || trigger.has_fired()) continue;
+    for (const auto& [group, message] : batch->messages) {
+      if ((*sends)(message) && Concerns(trigger, group)) OnStep(trigger, batch->from, batch->to);
+    }
+  }
+}
+
+void AimedFaults::AfterEvent(const Event& event) {
+  const NodeId node = NodeOfEvent(event);
+  for (Trigger& trigger : triggers_) {
+    if (trigger.has_fired() || injector_.is_frozen()) continue;
+    if (const auto* mark = std::get_if<ProtocolStep::ReachesMark>(&trigger.step.sign)) {
+      const MarkCounter& marks = shared_.marks;
+      if (std::exchange(trigger.all_marks, marks.total()) == marks.total()) continue;
+      const std::uint64_t count = marks.CountOf(*mark);
+      if (std::exchange(trigger.own_marks, count) != count)
+        OnStep(trigger, node == NodeId() ? trigger.plan.subject : node, {});
+    }
+    const auto* const enters = std::get_if<ProtocolStep::Enters>(&trigger.step.sign);
+    if (enters == nullptr) continue;
+    // An action of the schedule may have changed any node.
+    for (const auto& machine : machines_) {
+      if ((machine->id() != node && event.kind != EventKind::kFault) || !machine->serving())
+        continue;
+      for (const auto& [group, raft] : machine->replica()->groups()) {
+        if (!Concerns(trigger, group)) continue;
+        const bool is_in = (*enters)(raft);
+        bool& was_in = trigger.is_in_state.try_emplace({machine->id(), group}, is_in).first->second;
+        if (!std::exchange(was_in, is_in) && is_in) OnStep(trigger, machine->id(), {});
+      }
+    }
+  }
+}
+
+void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
+  const AimedStep& plan = trigger.plan;
+  if (shared_.now() < plan.from_ns || injector_.is_frozen()) return;
+  if (trigger.occurrences++ != plan.skipped) return;
+  if (shared_.trace.textual()) shared_.trace.Say(Cat("aimed at ", plan.step, " ", NodeName(node)));
+  AimDice dice(Mix(plan.seed, shared_.branch.salt));
+  const auto nodes = static_cast<std::uint32_t>(shared_.nodes);
+  const auto any_node = [&] { return NodeId(static_cast<std::uint32_t>(1 + dice.Below(nodes))); };
+  const NodeId leader =
+      injector_.Resolve(LeaderOf{shared_.config.namespaces[plan.name_space].name}).value_or(node);
+  if (receiver == NodeId()) receiver = dice.OneIn(2) ? node : leader;
+  const std::vector<NodeId> involved = {node,   node,         node,         receiver,  receiver,
+                                        leader, plan.subject, plan.subject, any_node()};
+  const std::int64_t timeout_ns = shared_.config.cluster.options.election_timeout_max.ns;
+  std::int64_t at_ns = shared_.now();
+  for (const std::string& name : plan.faults) {
+    const bool is_first = at_ns == shared_.now();
+    if (dice.OneIn(2)) at_ns += timeout_ns / dice.LogBetween(is_first ? 30 : 1, 1'000);
+    ActionTarget target{dice.Pick(involved), dice.Pick(involved), nodes,
+                        plan.max_duration_ns / dice.LogBetween(1, dice.OneIn(2) ? 4 : 200)};
+    const bool hits_all = dice.OneIn(16);
+    for (std::uint32_t i = 0; i < (hits_all ? nodes : 1); ++i) {
+      while (target.peer == target.node) target.peer = any_node();
+      // Apart from all other events, because a replay may order simultaneous ones differently.
+      at_ns += dice.Between(100, 900);
+      const auto id = static_cast<FaultId>(kFirstAimedFault + faults_.size());
+      shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
+      faults_.push_back({plan, name, target, dice.Bits()});
+      target.node = NodeId(target.node.value() % nodes + 1);
+    }
+  }
+}
+
+bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
+  if (IsOverBudget(action)) return shared_.config.aim.is_over_budget;
+  const Endpoint endpoint = shared_.EndpointOf(node);
+  DataLoss::Hit hit{node};
+  if (const auto* damage = std::get_if<DamageAction>(&action)) {
+    (damage->store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
+        machines_[endpoint]->disk_faults().damage().KeysAt(
+            damage->store, static_cast<std::uint64_t>(damage->salt));
+  } else if (DestroysData(action)) {
+    const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
+    if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
+    hit.fails_reads = true;
+  } else {
+    return true;
+  }
+  const auto max_states = static_cast<std::size_t>(shared_.config.budget.damaged_states);
+  return max_states >= shared_.nodes || shared_.data_loss.IsWithinBudget(hit, max_states);
+}
+
+void AimedFaults::Inject(FaultId id) {
+  constexpr int kMaxDraws = 4;
+  if (injector_.is_frozen() || shared_.now() >= shared_.config.time.horizon_ns) return;
+  // A copy, because an action may cause another step, which adds faults.
+  const Fault fault = faults_[id - kFirstAimedFault];
+  AimDice dice(fault.seed);
+  if (dice.OneIn(3)) clients_.Burst(fault.target.node, fault.plan.name_space);
+  for (int draw = 0; draw < kMaxDraws; ++draw) {
+    const Action action = DrawAimedAction(fault.name, fault.target, dice);
+    // A node that has lost data takes no further part in the protocol.
+    if (DestroysData(action) && draw == 0) continue;
+    if (!IsWithinBudget(action, fault.target.node)) continue;
+    const ScheduleEntry entry{
+        AtTime{shared_.now()}, action,
+        TraitsOf(action).ends == Ends::kAtOnce ? 0 : fault.target.duration_ns};
+    if (shared_.recording != nullptr) shared_.recording->faults.push_back(entry);
+    if (schedule_.Apply(id, entry)) faults_[id - kFirstAimedFault].injected = action;
+    return;
+  }
+}
+
+Counters AimedFaults::Pairs() const {
+  Counters pairs;
+  const Aim& aim = shared_.config.aim;
+  for (const std::string& step : aim.steps) {
+    const auto is_related = [&](const AimedStep& plan) {
+      return ProtocolOf(plan.step) == ProtocolOf(step);
+    };
+    if (std::ranges::none_of(aim.plan, is_related)) continue;
+    for (const std::string& fault : aim.faults) pairs[Cat(step, " ", fault)] = 0;
+  }
+  for (const Fault& fault : faults_) {
+    if (fault.injected) ++pairs[Cat(fault.plan.step, " ", fault.name)];
+  }
+  return pairs;
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,45 @@
+// sim/faults/aimed.h — waits for the steps of an aimed run's plan, and injects their faults.
+//
+// Model: a fault hits the node that took the step, the receiver of its message, the leader or the protocol's subject, and
+//   sometimes another node or all. It is injected and recorded as a schedule entry, so a resolved scenario needs no `aim`.
+// Invariants: damage stays within the budget of random faults. Any number of nodes may be down.
+#pragma once
+#include <vector>
+
+#include "sim/faults/schedule.h"
+
+namespace quorate::sim {
+
+inline constexpr FaultId kFirstAimedFault = kFirstScheduledFault + (1u << 29);
+
+class AimedFaults {
+ public:
+  AimedFaults(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Injector& injector,
+              ScheduledFaults& schedule);
+  ~AimedFaults();
+
+  void AfterEvent(const Event& event);
+  // For an event of kind kFault, whose slot is `id`.
+  void Inject(FaultId id);
+  // By "STEP FAULT", how often that fault had an effect at that step. The other pairs of the run's protocols have 0.
+  Counters Pairs() const;
+
+ private:
+  struct Trigger;
+  struct Fault;
+
+  void OnSend(const Frame& frame);
+  void OnStep(Trigger& trigger, NodeId node, NodeId receiver);
+  bool Concerns(const Trigger& trigger, GroupId group) const;
+  bool IsWithinBudget(const Action& action, NodeId node) const;
+
+  Shared& shared_;
+  Machines& machines_;
+  Clients& clients_;
+  Injector& injector_;
+  ScheduledFaults& schedule_;
+  std::vector<Trigger> triggers_;
+  std::vector<Fault> faults_;  // by ID
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,48 @@
+// sim/scenario/aim.h — the key `aim` of a scenario, and the plan that a seed makes of it.
+//
+// Model: an *aimed run* starts a protocol (aim_generator.h), waits for one of its steps (protocol_steps.h), and then injects
+//   faults at the nodes that take part (sim/faults/aimed.h).
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "engine/base/strong.h"
+
+namespace quorate::sim {
+
+struct JsonInput;
+
+// The faults for one occurrence of a step.
+struct AimedStep {
+  std::string step;
+  std::int64_t from_ns = 0;   // earlier occurrences do not count
+  std::uint64_t skipped = 0;  // nor do so many after that
+  std::size_t name_space = 0;
+  bool is_in_any_group = false;
+  NodeId subject = {};                   // for example, the member that leaves
+  std::vector<std::string> faults = {};  // names of actions
+  std::int64_t max_duration_ns = 0;
+  std::uint64_t seed = 0;  // of the faults' nodes, times and parameters
+};
+
+struct Aim {
+  bool is_on() const { return !steps.empty(); }
+
+  // What a run may choose from.
+  std::vector<std::string> steps;
+  std::vector<std::string> faults;
+  bool is_over_budget = false;
+  // Parallel to Fields(): the file or the command line has set it, so the generator does not.
+  std::vector<bool> is_given;
+  std::vector<AimedStep> plan;  // empty until a seed has made it
+};
+
+// The actions that are faults. Those that Raft cannot tolerate are included only if `aim.is_over_budget`.
+std::vector<std::string> AimableFaults(const Aim& aim);
+// Sets `steps` and `faults`.
+void ReadAim(const JsonInput& in, Aim& aim);
+std::string AimSchema();
+
+}  // namespace quorate::sim

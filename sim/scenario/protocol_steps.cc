@@ -1,0 +1,154 @@
+#include "sim/scenario/protocol_steps.h"
+
+#include <algorithm>
+
+#include "engine/raft/raft.h"
+
+namespace quorate::sim {
+namespace {
+
+// A message of this type, for which `Predicate` holds.
+template <class Body, class Predicate>
+ProtocolStep::Sends Sending(Predicate /*is_step*/) {
+  return [](const Message& message) -> bool {
+    const Body* body = nullptr;
+    if constexpr (std::is_constructible_v<EraMessage, Body>) {
+      if (const auto* gossip = std::get_if<EraGossip>(&message))
+        body = std::get_if<Body>(&gossip->message);
+    } else {
+      body = std::get_if<Body>(&message);
+    }
+    return body != nullptr && Predicate()(*body);
+  };
+}
+template <class Body>
+ProtocolStep::Sends Sending() {
+  return Sending<Body>([](const Body&) { return true; });
+}
+
+template <EntryKind kKind>
+ProtocolStep::Sends Proposing() {
+  return Sending<AppendRequest>([](const AppendRequest& request) {
+    return std::ranges::count(request.entries, kKind, &Entry::kind) > 0;
+  });
+}
+
+ProtocolStep::Enters Entering(ProtocolStep::Enters state) { return state; }
+
+template <InstallPhase kPhase>
+bool IsInInstallPhase(const Raft& raft) {
+  return raft.incoming() && raft.incoming()->phase == kPhase;
+}
+
+template <Phase kPhase>
+bool IsInSwitchPhase(const Raft& raft) {
+  return raft.mode().phase == kPhase;
+}
+
+}  // namespace
+
+const std::vector<ProtocolStep>& ProtocolSteps() {
+  // clang-format off
+  static const auto* const steps = new std::vector<ProtocolStep>{
+      {"election.pre_vote_requested", 2,
+       Sending<VoteRequest>([](auto& it) { return it.kind == VoteKind::kPreVote; })},
+      {"election.vote_requested", 1,
+       Sending<VoteRequest>([](auto& it) { return it.kind != VoteKind::kPreVote; })},
+      {"election.vote_granted", 1,
+       Sending<VoteReply>([](auto& it) { return it.granted && it.kind != VoteKind::kPreVote; })},
+      {"election.won", 1, Entering([](const Raft& it) { return it.leads(); })},
+      {"election.first_commit", 1, Entering([](const Raft& it) {
+         return it.leads() && it.log().TermAt(it.commit()) == it.term(); })},
+      {"election.suffix_overwritten", 1, "log.suffix_overwritten"},
+
+      {"transfer.begun", 1,
+       Entering([](const Raft& it) { return it.leads() && it.leadership()->transfer; })},
+      {"transfer.ordered", 1, Sending<TimeoutNow>()},
+      {"transfer.vote_requested", 1,
+       Sending<VoteRequest>([](auto& it) { return it.kind == VoteKind::kTransferVote; })},
+      {"transfer.done", 1, "transfer.done"},
+
+      {"snapshot.chunk_sent", 2, Sending<SnapshotChunk>()},
+      {"snapshot.receiving", 1, IsInInstallPhase<InstallPhase::kReceiving>},
+      {"snapshot.last_chunk_sent", 1, Sending<SnapshotChunk>([](auto& it) { return it.last; })},
+      {"snapshot.flushing", 1, IsInInstallPhase<InstallPhase::kFlushing>},
+      {"snapshot.switching", 1, IsInInstallPhase<InstallPhase::kSwitching>},
+      {"snapshot.acknowledged", 1,
+       Sending<SnapshotReply>([](auto& it) { return it.verdict == SnapshotVerdict::kHolds; })},
+
+      {"member_change.proposed", 6, Proposing<EntryKind::kConfiguration>()},
+      {"member_change.learner_added", 2,
+       Entering([](const Raft& it) { return !it.configuration().learners.empty(); })},
+      {"member_change.joint", 2,
+       Entering([](const Raft& it) { return it.configuration().joint(); })},
+      {"member_change.promoted", 1,
+       Entering([](const Raft& it) { return it.configuration().IsVoter(it.self()); })},
+      {"member_change.committed", 3, Entering([](const Raft& it) {
+         return it.leads() && it.configuration_index() <= it.commit(); })},
+      {"member_change.demoted", 1,
+       Entering([](const Raft& it) { return !Contains(it.configuration().incoming, it.self()); })},
+
+      {"to_eventual.proposed", 1, Proposing<EntryKind::kSwitchMode>()},
+      {"to_eventual.applied", 3,
+       Entering([](const Raft& it) { return it.mode().mode == Mode::kEventual; })},
+      {"to_eventual.first_writes_sent", 3, Sending<EraEntries>()},
+
+      {"to_strong.predrain", 2, IsInSwitchPhase<Phase::kPredrain>},
+      {"to_strong.step_proposed", 4, Proposing<EntryKind::kSwitchStep>()},
+      {"to_strong.fenced", 3, IsInSwitchPhase<Phase::kFenced>},
+      {"to_strong.fence_reported", 4,
+       Sending<EraHave>([](auto& it) { return it.fence != Index(); })},
+      {"to_strong.draining", 2, IsInSwitchPhase<Phase::kDraining>},
+      {"to_strong.sealed", 3,
+       Entering([](const Raft& it) { return it.mode().mode == Mode::kStrong; })},
+
+      {"collection.proposed", 3, Proposing<EntryKind::kCollect>()},
+      {"collection.tombstones_removed", 4, "era.tombstones_collected"},
+      {"collection.expired_rows_removed", 3, "expiry.collected"},
+      {"collection.log_compacted", 4, "era.entries_dropped"},
+
+      {"fork_repair.restored", 1, "fork.node_restored"},
+      {"fork_repair.origin_retired", 1, Proposing<EntryKind::kRetireOrigin>()},
+      {"fork_repair.comparing", 1, Sending<RepairRequest>()},
+      {"fork_repair.compared", 1, Sending<RepairReply>()},
+      {"fork_repair.branch_adopted", 1, "fork.branch_adopted"},
+      {"fork_repair.state_replaced", 1, IsInInstallPhase<InstallPhase::kFlushing>},
+
+      {"rebuild.state_discarded", 3,
+       Entering([](const Raft& it) { return it.state_fault() == StateFault::kLost; })},
+      {"rebuild.survey", 3, Sending<RowsRequest>([](auto& it) { return it.range.empty(); })},
+      {"rebuild.rows_requested", 2,
+       Sending<RowsRequest>([](auto& it) { return !it.range.empty(); })},
+      {"rebuild.peer_replied", 6, Sending<RowsReply>()},
+      {"rebuild.installing", 2, IsInInstallPhase<InstallPhase::kFlushing>},
+      {"rebuild.done", 2,
+       Entering([](const Raft& it) { return it.state_fault() == StateFault::kNone; })},
+
+      {"log_repair.entry_requested", 2, Sending<RepairRequest>()},
+      {"log_repair.peer_replied", 2, Sending<RepairReply>()},
+
+      {"upgrade.announced", 3, Sending<VersionNotice>()},
+      {"upgrade.proposed", 1, Proposing<EntryKind::kClusterVersion>()},
+      {"upgrade.applied", 2, "version.raised_late"},
+
+      {"strong_request.forwarded", 4, Sending<Forward>()},
+      {"strong_request.acknowledged", 4, Sending<AppendReply>()},
+      {"strong_request.answered", 4, Sending<ForwardReply>()},
+      {"strong_request.read_requested", 2, Sending<ReadIndexRequest>()},
+      {"strong_request.read_confirmed", 2, Sending<ReadIndexReply>()},
+
+      {"eventual_request.write_sent", 4, Sending<EraEntries>()},
+      {"eventual_request.quorum_asked", 2, Sending<EraAsk>()},
+      {"eventual_request.entries_pulled", 1, Sending<EraPull>()},
+  };
+  // clang-format on
+  return *steps;
+}
+
+const ProtocolStep& FindProtocolStep(std::string_view name) {
+  const auto step = std::ranges::find(ProtocolSteps(), name, &ProtocolStep::name);
+  REQUIRE(step != ProtocolSteps().end());
+  return *step;
+}
+
+}  // namespace quorate::sim
