@@ -33,14 +33,12 @@ bool WriteOutages::TakesWrites(const Machine& machine) const {
 
 std::uint32_t WriteOutages::ServedBy(const Machine& leader, GroupId group) const {
   const Raft& leading = *AwakeRaftOf(leader, group);
-  std::uint32_t followers = 0;
   std::uint32_t storing = 0;
   for (const auto& machine : machines_) {
     const Raft* const raft = AwakeRaftOf(*machine, group);
     if (raft == nullptr || raft->term() != leading.term() || raft->leader() != leader.id() ||
         !IsLinked(shared_.EndpointOf(leader.id()), shared_.EndpointOf(machine->id())))
       continue;
-    followers |= BitOf(machine->id());
     if (TakesWrites(*machine)) storing |= BitOf(machine->id());
   }
   const auto stores = [storing](NodeId voter) { return (storing & BitOf(voter)) != 0; };
@@ -51,7 +49,7 @@ std::uint32_t WriteOutages::ServedBy(const Machine& leader, GroupId group) const
   const bool commits = (TakesWrites(leader) || (is_idle && !leader.disk().IsBacklogged())) &&
                        HasMajority(members.incoming, stores) &&
                        HasMajority(members.outgoing, stores);
-  return commits ? followers : 0;
+  return commits ? storing : 0;
 }
 
 std::uint32_t WriteOutages::AbleNodes(GroupId group) const {

@@ -1,7 +1,7 @@
 // sim/phases/write_outages.h — which nodes could complete a write, whether or not a client sends one.
 //
-// Model: a node can if it runs and is not paused. In an eventual namespace its log must also take writes. In a strong one it
-//   must be linked with a leader that has a majority of linked followers, whose logs take writes.
+// Model: a node can if it runs, is not paused, and its disk takes writes. In a strong namespace it must also
+//   be linked with a leader that has a majority of linked followers, whose logs take writes.
 //   The result goes into the clients' figures (sim/shared/client_statistics.h), and into no check.
 // Units: virtual nanoseconds. A change is seen at most 10 ms late.
 #pragma once
