@@ -27,6 +27,17 @@ Index VerifiedBy(const FrameReceived& frame, GroupId group) {
   return verified;
 }
 
+void ExpectOnQuorum(const GhostReplica& leader, Check check, Index index,
+                    const Configuration* configuration) {
+  if (configuration == nullptr || leader.ghost.dropped) return;
+  const std::optional<std::uint64_t> prefix = leader.written().PrefixAt(index);
+  const bool durable = IsGhostQuorum(*configuration, [&](NodeId voter) {
+    return leader.PrefixOf(leader.Peer(voter).durable(), index) == prefix;
+  });
+  leader.Expect(check, durable, "commits ", index, " which no quorum of ", *configuration,
+                " holds durably");
+}
+
 void ExtendCommitted(const GhostReplica& leader, Index to, Term term) {
   GroupGhost& ghost = leader.ghost;
   const GroupImage& own = leader.written();
@@ -37,15 +48,11 @@ void ExtendCommitted(const GhostReplica& leader, Index to, Term term) {
   leader.Expect(Check::kStateMachineSafety, extends, "commits ", to,
                 " in a log that differs from the committed one at ", from);
   if (!extends) return;
-  const Configuration* configuration = leader.ActiveConfiguration().second;
-  if (configuration != nullptr && !ghost.dropped) {
-    const std::optional<std::uint64_t> prefix = own.PrefixAt(to);
-    const bool durable = IsGhostQuorum(*configuration, [&](NodeId voter) {
-      return leader.PrefixOf(leader.Peer(voter).durable(), to) == prefix;
-    });
-    leader.Expect(Check::kCommittedOnQuorum, durable, "commits ", to, " which no quorum of ",
-                  *configuration, " holds durably");
-  }
+  const Configuration* const active = leader.ActiveConfiguration().second;
+  ExpectOnQuorum(leader, Check::kCommittedOnQuorum, to, active);
+  // A later leader may lack the change, and then asks the former voters whether a damaged entry was committed.
+  if (const Configuration* const former = leader.ConfigurationAt(to).second; former != active)
+    ExpectOnQuorum(leader, Check::kCommittedByFormerVoters, to, former);
   for (Index at = Next(from); at <= to; at = Next(at)) {
     const GhostEntry* entry = own.At(at);
     if (entry == nullptr || ghost.Find({at, entry->term}) == nullptr) return;
