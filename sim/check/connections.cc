@@ -262,7 +262,8 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
 bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& write) const {
   if (!write.is_eventual) return cluster_.holds(node, group, write.index);
   const EraId era{group, write.era};
-  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, write.dot)) return true;
+  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, eras_.OnNewerBranch(era, write.dot)))
+    return true;
   const std::optional<Index> end = eras_.EndOf(era);
   return end && cluster_.holds(node, group, *end);
 }

@@ -303,15 +303,36 @@ bool Eras::HeldBefore(const Node& node, EraId era, OriginAt dot) {
          (node.given_up.contains(era) && node.given_up.at(era).Holds(dot));
 }
 
-bool Eras::IsOnSomeDisk(EraId era, OriginAt dot) const {
+bool Eras::IsOnSomeDisk(EraId era, OriginAt dot) const { return HoldersOf(era, dot) > 0; }
+
+bool Eras::IsOnDiskOf(NodeId id, EraId era, OriginAt dot) const {
+  const auto node = nodes_.find(id);
+  if (node == nodes_.end()) return false;
   const Group& group = groups_.at(era);
-  if (!group.branches.IsAfterFork(dot)) return HoldersOf(era, dot) > 0;
-  return std::ranges::any_of(nodes_, [&](const auto& one) {
-    const auto held = one.second.durable.find(era);
-    return held != one.second.durable.end() &&
-           group.branches.Keeps(era.era, group.branches.Resolve(one.first, held->second), dot,
-                                group.logs);
-  });
+  if (!group.branches.IsAfterFork(dot)) return Holds(node->second, era, dot);
+  const auto held = node->second.durable.find(era);
+  return held != node->second.durable.end() &&
+         group.branches.Keeps(era.era, group.branches.Resolve(id, held->second), dot, group.logs);
+}
+
+// ---- removals ----------------------------------------------------------------------------------------------
+
+void Eras::CheckHandover(EraId era) {
+  const Group& group = groups_.at(era);
+  // A wiped disk may have held anything, and what a lost member held may vanish with it.
+  if (group.dropped || Wiped() > 0) return;
+  NodeSet keepers = group.members.back().Members();
+  for (const auto& [id, node] : nodes_) {
+    if (node.lost) Insert(keepers, id);
+  }
+  for (const Acked& acked : group.acked) {
+    const auto keeps = [&](NodeId id) { return HoldsOrLost(id, era, acked.dot); };
+    verdicts_.Expect(Check::kWritesAreHandedOver, std::ranges::any_of(keepers, keeps), [&] {
+      return absl::StrCat(Where(group.makers.at(acked.dot.origin), era), "has acknowledged ",
+                          Show(acked.dot), ", which none of the remaining members ",
+                          Render(group.members.back()), " holds");
+    });
+  }
 }
 
 // ---- the end -----------------------------------------------------------------------------------------------
@@ -325,6 +346,7 @@ void Eras::OnEnd() {
   const std::size_t wiped = Wiped();
   for (const auto& [number, group] : groups_) {
     if (group.dropped || group.ended) continue;
+    if (group.members.size() > 1) CheckHandover(number);
     for (const Acked& acked : group.acked) {
       if (acked.copies <= wiped) continue;  // all who held it may have lost their disks
       const EraId at = number;

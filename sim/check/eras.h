@@ -187,8 +187,12 @@ class Eras {
   VersionVector BeforeForks(EraId era, const VersionVector& seen) const;
   // How many entries of all eras of the namespace put this value under this key.
   std::size_t EntriesThatPut(GroupId group, const std::string& key, const std::string& value) const;
-  // Whether its disk holds the entry, or was wiped and may have held it.
+  // Whether its disk holds the resolved entry, or was wiped and may have held it.
   bool HoldsOrLost(NodeId node, EraId era, OriginAt dot) const;
+  // Resolves the entry of a write that has just been acknowledged.
+  OriginAt OnNewerBranch(EraId era, OriginAt dot) const {
+    return groups_.at(era).branches.OnNewer(dot);
+  }
   // Of what a client has seen, what can be shown to it still.
   VersionVector StillThere(EraId era, const VersionVector& seen) const;
 
@@ -277,6 +281,9 @@ class Eras {
   static bool HeldBefore(const Node& node, EraId era, OriginAt dot);
   // Whether some disk holds the resolved entry, or a copy of it.
   bool IsOnSomeDisk(EraId era, OriginAt dot) const;
+  bool IsOnDiskOf(NodeId node, EraId era, OriginAt dot) const;
+  // After a member has left.
+  void CheckHandover(EraId era);
   void CheckRows(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                  const VersionVector& seen);
   void OnRepair(NodeId id, const RepairOrigin& repair);

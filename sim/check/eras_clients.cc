@@ -128,9 +128,8 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
                      });
     return;
   }
-  const std::size_t holders = HoldersOf(era, *dot);
-  group.acked.push_back(
-      {group.branches.OnNewer(*dot), group.branches.IsAfterFork(*dot) ? 1 : holders});
+  const OriginAt resolved = group.branches.OnNewer(*dot);
+  group.acked.push_back({resolved, HoldersOf(era, resolved)});
   if (MajorityHoldsNow(era, *dot)) group.acked_by_majority.Raise(dot->origin, dot->seq);
 }
 
@@ -158,10 +157,10 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
       }))
     return;
   const Copies copies = asked.request.copies;
-  const std::size_t holders = HoldersOf(number, *acked);
-  const bool enough = copies == kQuorumOfCopies ? MajorityHolds(number, *acked)
-                      : copies == kAllCopies    ? AllHold(number, *acked)
-                                                : VotersHold(number, *acked, copies.value());
+  const std::size_t holders = HoldersOf(number, dot);
+  const bool enough = copies == kQuorumOfCopies ? MajorityHolds(number, dot)
+                      : copies == kAllCopies    ? AllHold(number, dot)
+                                                : VotersHold(number, dot, copies.value());
   verdicts_.Expect(Check::kFate, group.ended || enough, [&] {
     return absl::StrCat(where(), "acknowledges ", Show(dot), " on ", holders,
                         " disks; the client requested ", copies.value());

@@ -516,8 +516,9 @@ bool Eras::Holds(const Node& node, EraId era, OriginAt dot) {
 }
 
 std::size_t Eras::HoldersOf(EraId era, OriginAt dot) const {
-  return static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [&](const auto& one) { return Holds(one.second, era, dot); }));
+  return static_cast<std::size_t>(std::count_if(nodes_.begin(), nodes_.end(), [&](const auto& one) {
+    return IsOnDiskOf(one.first, era, dot);
+  }));
 }
 
 void Eras::OnMembers(GroupId number, const Configuration& now) {
@@ -525,13 +526,20 @@ void Eras::OnMembers(GroupId number, const Configuration& now) {
   if (latest == nullptr) return;
   Group& group = groups_.at(*latest);
   const bool is_new = group.members.empty() || now.epoch > group.members.back().epoch;
-  if (is_new && !group.ended) group.members.push_back(now);
+  if (!is_new || group.ended) return;
+  const bool removes = !group.members.empty() &&
+                       !std::ranges::includes(now.Members(), group.members.back().Members());
+  group.members.push_back(now);
+  if (removes) CheckHandover(*latest);
 }
 
 bool Eras::HoldsOrLost(NodeId id, EraId era, OriginAt dot) const {
   const auto node = nodes_.find(id);
-  return node != nodes_.end() && (node->second.wiped || Holds(node->second, era, dot) ||
-                                  HeldBefore(node->second, era, dot));
+  if (node == nodes_.end()) return false;
+  const OriginAt logged{Branches::OriginOf(dot.origin), dot.seq};
+  const bool holds = logged == dot && Holds(node->second, era, dot);
+  return node->second.wiped || holds || IsOnDiskOf(id, era, dot) ||
+         HeldBefore(node->second, era, logged);
 }
 
 bool Eras::AllHold(EraId era, OriginAt dot) const {
