@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 #include "absl/strings/str_cat.h"
+#include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
 #include "engine/rows/meta.h"
 #include "storage/keys.h"
 
@@ -25,6 +27,8 @@ std::optional<DiskCopy::State> ReadStoredState(const DiskRows& disk, const MapSp
        !DecodeMeta(UnsealedRow(disk.map, meta_key, disk.seed), meta)))
     return std::nullopt;
   DiskCopy::State state{meta.applied.index, meta.mode.era, meta.merged};
+  state.is_eventual = meta.mode.mode == Mode::kEventual;
+  state.has_quota_or_history = meta.quota.quota.is_limited() || meta.history.has_value();
   for (const std::string& key : disk.bad_map_keys) {
     if (ParseMapSpace(key) == space) state.bad_rows.insert(key.substr(SpacePrefix(space).size()));
   }
@@ -50,6 +54,24 @@ void FindHoles(const DiskRows& disk, GroupId group, DiskCopy& copy) {
   for (std::uint64_t index = log.start + 1; index <= log.last; ++index) {
     if (!disk.log.contains(key_of(index))) log.holes.insert(index);
   }
+}
+
+// `rows`: each with its table in front.
+bool WritesOnlyBlindly(const Entry& entry, const std::set<std::string>& rows) {
+  if (entry.kind == EntryKind::kBarrier || entry.kind == EntryKind::kOpenSession) return true;
+  Envelope envelope;
+  TxnBatch batch;
+  if ((entry.kind != EntryKind::kCommand && entry.kind != EntryKind::kSizedCommand) ||
+      !DecodeEnvelope(entry, envelope) || !DecodeTxnBatch(envelope.command, batch))
+    return false;
+  return std::ranges::all_of(batch.txns, [&](const Txn& txn) {
+    const TxnSummary summary = Summarize(txn);
+    const auto is_lost = [&](std::string_view key) {
+      return rows.contains(static_cast<char>(Table::kRow) + std::string(key));
+    };
+    return summary.is_blind || (!summary.has_range && !summary.is_history &&
+                                std::ranges::none_of(summary.keys, is_lost));
+  });
 }
 
 class LossSearch {
@@ -160,7 +182,9 @@ class LossSearch {
     for (const DiskCopy& copy : copies_) {
       // Only a leader sends snapshots.
       const auto votes = [&](const NodeSet& voters) { return Contains(voters, copy.node); };
-      if (!copy.state || !std::ranges::all_of(context_.voter_sets, votes)) continue;
+      if (!copy.state ||
+          !(context_.counts_learners || std::ranges::all_of(context_.voter_sets, votes)))
+        continue;
       if (const std::optional<std::string> gap = FindGapAfter(*copy.state)) {
         lost = *gap;
         continue;
@@ -214,6 +238,40 @@ bool HasIdenticalRow(const DiskRows& disk, const MapSpace& space, const std::str
   for (std::size_t i = 0; i < std::min(copy.size(), damaged.size()); ++i)
     flipped += std::popcount(static_cast<unsigned char>(copy[i] ^ damaged[i]));
   return copy.size() == damaged.size() && flipped == 1;
+}
+
+bool ReplayRestoresRows(const DiskRows& disk, GroupId group, const DiskCopy& earlier,
+                        const DiskCopy& later) {
+  if (!earlier.state || !later.state) return false;
+  const DiskCopy::State& from = *earlier.state;
+  const DiskCopy::State& to = *later.state;
+  const auto is_key_lost_by_one = [&](const std::string& row) {
+    return static_cast<Table>(row.front()) == Table::kRow &&
+           from.bad_rows.contains(row) != to.bad_rows.contains(row);
+  };
+  if (from.is_eventual || from.has_quota_or_history || from.applied > to.applied ||
+      !std::ranges::all_of(from.bad_rows, is_key_lost_by_one) ||
+      !std::ranges::all_of(to.bad_rows, is_key_lost_by_one))
+    return false;
+  for (Index index = Next(from.applied); index <= to.applied; index = Next(index)) {
+    const std::string key = EntryKey(group, earlier.generation, index);
+    const std::optional<EntryRow> row = DecodeEntryRow(UnsealedRow(disk.log, key, disk.seed));
+    if (!row || disk.bad_log_keys.contains(key) || !WritesOnlyBlindly(row->entry, to.bad_rows))
+      return false;
+  }
+  return true;
+}
+
+std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy) {
+  if (!copy.state) return std::nullopt;
+  const std::uint64_t start = copy.logs.at(kRaftLog).start;
+  if (copy.state->applied.value() < start) return absl::StrCat("entry ", start);
+  for (const OriginRow& row : copy.origins.origins) {
+    if (row.era == copy.state->era && !row.skipped &&
+        copy.state->merged.Of(row.origin) < row.dropped.seq)
+      return absl::StrCat("entry ", row.dropped.seq.value(), " of origin ", row.origin.value());
+  }
+  return std::nullopt;
 }
 
 std::optional<std::string> FindLoss(const std::vector<DiskCopy>& copies,

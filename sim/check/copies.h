@@ -39,6 +39,8 @@ struct DiskCopy {
     std::uint32_t era = 0;
     VersionVector merged = {};
     std::set<std::string> bad_rows = {};
+    bool is_eventual = false;
+    bool has_quota_or_history = false;
   };
 
   NodeId node;
@@ -56,6 +58,14 @@ std::optional<DiskCopy> ReadCopy(NodeId node, const DiskRows& disk, GroupId grou
 bool HasIdenticalRow(const DiskRows& disk, const MapSpace& space, const std::string& key,
                      const DiskRows& other, const MapSpace& other_space);
 
+// Whether replaying the log of `earlier`, on `disk`, is sure to give the rows that `later` has lost: it has these rows, and
+// the entries in between write them without reading any.
+bool ReplayRestoresRows(const DiskRows& disk, GroupId group, const DiskCopy& earlier,
+                        const DiskCopy& later);
+
+// Names a compacted entry that the copy's own state lacks.
+std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy);
+
 // What the disks do not say about a namespace.
 struct CopyContext {
   std::vector<NodeSet> voter_sets;  // that may be in force
@@ -63,6 +73,7 @@ struct CopyContext {
   Index committed;
   std::function<std::optional<Term>(NodeId, Index)> term;
   std::function<std::optional<Term>(Index)> committed_term;
+  bool counts_learners = false;  // their states
 };
 
 // Names something of which the disks have no copy, such as "entry 7"; nullopt: the namespace can be rebuilt.

@@ -234,7 +234,12 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
                                     {"unknown ", summary.count(Severity::kUnknown)}}) {
     if (count > 0) verdicts.push_back(Cat(name, count));
   }
-  return verdicts.empty() ? text : Cat(text, "verdicts     ", JoinTexts(verdicts, " · "), "\n");
+  if (!verdicts.empty()) text += Cat("verdicts     ", JoinTexts(verdicts, " · "), "\n");
+  std::vector<std::string> limits;
+  for (const auto& [name, count] : LimitsMet(summary.findings()))
+    limits.push_back(Cat(name, " ", count));
+  if (limits.empty()) return text;
+  return Cat(text, "known limits ", JoinTexts(limits, " · "), " (excused, but the data exists)\n");
 }
 
 std::string RenderShrunk(const Finding& finding) {

@@ -12,6 +12,7 @@
 #include <system_error>
 #include <utility>
 
+#include "sim/check/limits.h"
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/file_order.h"
@@ -72,6 +73,8 @@ void ReportFields(T& self, auto& field) {
     field.Derived("replay", [&](auto& suite) { return ReplayLine(suite, self); });
     if (!self.variation.empty())
       field.Derived("variation", [&](auto&) { return Render(self.variation); });
+    if (const std::string limit = ProductLimit::NameIn(self.what); !limit.empty())
+      field.Derived("known_limit", [&](auto&) { return std::string(limit); });
     field("shrunk", self.shrunk, OmitIf(!self.shrunk));
     field("certificate", self.certificate, OmitIf(!self.certificate));
   } else if constexpr (MaybeConst<T, RunSize>) {
@@ -142,6 +145,7 @@ void SuiteFields(auto& totals, auto& extras, auto& field) {
   field("simulated_ns", totals.virtual_ns);
   field("digest", totals.digest);
   field.Derived("verdicts", VerdictsOfSuite);
+  field.Derived("known_limits", [](auto& suite) { return LimitsMet(suite.findings()); });
   field("injected", totals.injected);
   field("aimed", totals.aimed, OmitIf(totals.aimed.empty()));
   field("checked", totals.checked);

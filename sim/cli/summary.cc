@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/base/wide.h"
+#include "sim/check/limits.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/report.h"
 #include "sim/scenario/fields.h"
@@ -113,6 +114,15 @@ void HazardCount::Add(const HazardCount& more) {
   const std::uint64_t sum = runs + more.runs;
   if (runs == 0 || more.number < number) *this = more;
   runs = sum;
+}
+
+Counters LimitsMet(const std::vector<Finding>& findings) {
+  Counters limits;
+  for (const Finding& finding : findings) {
+    const std::string limit = ProductLimit::NameIn(finding.what);
+    if (finding.severity == Severity::kExcused && !limit.empty()) ++limits[limit];
+  }
+  return limits;
 }
 
 std::string FingerprintOf(const Finding& finding) {

@@ -41,6 +41,8 @@ struct Finding {
 
 // Equal for failures of one kind: severity and checker; no seed, node or time.
 std::string FingerprintOf(const Finding& finding);
+// The excused runs whose data still exists, by the limit of the product that they have met (sim/check/limits.h).
+Counters LimitsMet(const std::vector<Finding>& findings);
 
 struct MarkCount {
   std::uint64_t runs = 0;

@@ -352,6 +352,10 @@ void Adapter::TakeResults(Link& link, Now now) {
   if (!of_data.empty())
     shared_.WatchConnections(
         [&](ConnectionCheck& check) { check.OnResults(socket.id, of_data, now.mono); });
+  if (socket.is_probe()) {
+    socket.probe_results.insert(socket.probe_results.end(), results.begin(), results.end());
+    return;
+  }
   if (!results.empty())
     wire_.Send(ClientAnswer{link.socket, socket.answers_sent++, std::move(results)});
 }
@@ -402,7 +406,9 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
                              .id = data.id,
                              .is_below_version4 = version < kClusterVersion4,
                              .is_clock_verified = host_->replica().clock().verified()};
-  if (!data.recorded) {
+  if (socket.is_probe()) {
+    if (shared_.trace.textual()) shared_.trace.Say("a probe submits to " + Render(submitted));
+  } else if (!data.recorded) {
     if (shared_.trace.textual())
       shared_.trace.Say(ClientName(socket.reader->client) + " submits to " + Render(submitted));
     RecordWrite(socket, group, submitted.request);

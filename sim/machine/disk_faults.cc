@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/check/limits.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
 #include "storage/keys.h"
@@ -197,7 +198,8 @@ void DiskFaults::CrashDisk(const Kept& kept) {
   shared_.data_loss.Judge(id_, "a crash", [&] { disk_.Crash(kept); });
   if (disk_.segments() == nullptr || !disk_.segments()->has_lost_synced_writes()) return;
   has_lost_synced_writes_ = true;
-  shared_.BreakPromise(NodeName(id_) + " took a damaged last record for a torn write");
+  shared_.BreakPromise(kLimitDamagedLastRecord.Excuse(
+      NodeName(id_) + " took a damaged last record for a torn write"));
 }
 
 bool DiskFaults::OnOpened(const absl::Status& status) {

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/check/dates.h"
+#include "sim/check/limits.h"
 #include "sim/check/upgrade.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
@@ -103,7 +104,7 @@ void StepObserver::AfterStep(const Input& input) {
   });
   if (const char* const limit =
           shared_.has_restored_origins ? shared_.invariants.eras().exceeded_fork_limit() : nullptr)
-    shared_.BreakPromise(limit);
+    shared_.BreakPromise(kLimitForkStart.Excuse(limit));
   hardware_.landmarks.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
   for (const GroupId group : replica.touched()) {

@@ -44,6 +44,7 @@ void AvailabilityMonitor::OnLook(const Soundness& sound) {
   if (shared_.promise_broken) return;
   TrueFor(whole_since_, sound.IsWhole());
   equal_disks_.OnLook(sound);
+  hung_leaders_.OnLook(sound);
   for (const auto& machine : machines_) LookAtHang(*machine, sound);
   for (const GroupId group : shared_.members.groups()) LookAtGroup(group, sound);
   for (const auto& machine : machines_) {

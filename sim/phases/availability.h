@@ -17,6 +17,7 @@
 
 #include "sim/machine/machine.h"
 #include "sim/phases/equal_disks.h"
+#include "sim/phases/hung_leaders.h"
 #include "sim/phases/soundness.h"
 
 namespace quorate::sim {
@@ -70,6 +71,7 @@ class AvailabilityMonitor {
   const Options& options_;
   const std::int64_t bound_ns_;
   EqualDisksMonitor equal_disks_{shared_, machines_};
+  HungLeaderMonitor hung_leaders_{shared_, machines_, options_};
   std::int64_t last_look_ns_ = 0;
   bool is_catching_up_ = false;  // the group that is being looked at
   std::map<std::tuple<GroupId, NodeId, Access>, Wait> waits_;

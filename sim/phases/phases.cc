@@ -234,6 +234,7 @@ void Phases::LookForSplitVotes() {
 }
 
 bool Phases::LookAtRepair() {
+  shared_.data_loss.CheckStatesAreKept();
   LeaveOutLostGroups();
   if (std::erase_if(core_, [this](NodeId node) { return At(node).damaged(); }) > 0) {
     may_lose_quorum_ = true;
@@ -267,7 +268,8 @@ bool Phases::LookAtRepair() {
   }
   if (missing && shared_.now() >= DueAt(deadline_)) {
     const std::size_t before = shared_.lost_groups.size();
-    shared_.lost_groups.merge(shared_.data_loss.FindRowsChangedBetweenStates());
+    shared_.lost_groups.merge(
+        shared_.data_loss.FindLimitsOfRebuild(shared_.catalogue.model().version()));
     if (shared_.lost_groups.size() > before) return false;
   }
   ExpectBy(Check::kRepairInTime, missing, deadline_);
@@ -681,7 +683,7 @@ void Phases::Look() {
       if (!missing && phase_ == Phase::kSettle) missing = MissingReadiness();
       ExpectBy(Check::kConvergenceInTime, missing, deadline_);
       if (!missing && shared_.now() >= space_known_at_) {
-        if (phase_ == Phase::kSettle) return Finish();
+        if (phase_ == Phase::kSettle) return EnterFinal();
         phase_ = Phase::kServe;
         deadline_ = shared_.now() + shared_.config.time.serve_ns;
         serving_since_ = shared_.now();
@@ -698,6 +700,10 @@ void Phases::Look() {
         return EnterConverge(Phase::kSettle);
       }
       break;
+    case Phase::kFinal:
+      if (final_checks_ && !final_checks_->Poll()) return PollAgain(poll_ns_ / 2);
+      phase_ = Phase::kDone;
+      return;
     case Phase::kDone:
       return;
   }
@@ -733,6 +739,7 @@ void Phases::LookAtChaos() {
                   return machine->Leads(kDefaultNamespace);
                 });
   meter_.Measure(machines_);
+  if (shared_.has_repairable_damage) shared_.data_loss.CheckStatesAreKept();
   LookAtCalm();
   if (shared_.nodes <= StandstillWatch::kMostNodes) {
     const Soundness sound = TakeSoundness();

@@ -1,6 +1,6 @@
 // sim/phases/phases.h — the course of a run, and what is due in each part of it.
 //
-// Model: warm-up → chaos → a core is healed → converge → serve → settle → scan. The core is a quorum, of every
+// Model: warm-up → chaos → a core is healed → converge → serve → settle → scan → final checks (final_checks.h). The core is a quorum, of every
 //   group in every configuration that may be in force (members.h), chosen by the seed; its nodes, disks and links are made well, and what is outside is cut off from it in one of six
 //   ways, for ever: dead, cut both ways, deaf, mute, on lossy links, or cut off from part of the core.
 // Partial partitions, and which of them must not matter: let q be a quorum of all n nodes, and let an outsider o have
@@ -41,6 +41,7 @@
 #include "sim/faults/injector.h"
 #include "sim/machine/machine.h"
 #include "sim/phases/availability.h"
+#include "sim/phases/final_checks.h"
 #include "sim/phases/resource_meter.h"
 #include "sim/phases/serving.h"
 #include "sim/shared/liveness.h"
@@ -66,9 +67,20 @@ class Phases {
   bool is_in_chaos() const { return phase_ == Phase::kChaos; }
   // Whether the namespace "default" was seen with a leader before the healing.
   bool had_leader() const { return had_leader_; }
+  // Without those of the final checks, which say nothing about the scenario.
+  Counters Marks() const { return final_checks_ ? scenario_marks_ : shared_.marks.ByName(); }
 
  private:
-  enum class Phase : std::uint8_t { kChaos, kRepair, kElect, kConverge, kServe, kSettle, kDone };
+  enum class Phase : std::uint8_t {
+    kChaos,
+    kRepair,
+    kElect,
+    kConverge,
+    kServe,
+    kSettle,
+    kFinal,
+    kDone
+  };
 
   void HealAt(std::int64_t at);
   void EnterHealing();
@@ -111,6 +123,8 @@ class Phases {
   std::map<GroupId, Term> CoreTerms() const;
   void LookAtTerms();
   void Finish();
+  void EnterFinal();
+  bool IsWhole(GroupId group) const;
   void PollAgain(std::int64_t after);
   // Each nullopt if so, else what is missing.
   std::optional<std::string> MissingLeader() const;
@@ -175,6 +189,8 @@ class Phases {
   std::optional<std::int64_t> calm_span_;
   Choice core_choice_;
   std::size_t cores_tried_ = 0;  // of those that are written
+  std::optional<FinalChecks> final_checks_;
+  Counters scenario_marks_;
 };
 
 }  // namespace quorate::sim

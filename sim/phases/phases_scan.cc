@@ -6,12 +6,51 @@
 #include "sim/check/leftovers.h"
 #include "sim/machine/step_observer.h"
 #include "sim/phases/phases.h"
+#include "storage/keys.h"
 
 namespace quorate::sim {
 
 void Phases::Finish() {
   Scan();
   phase_ = Phase::kDone;
+}
+
+void Phases::EnterFinal() {
+  Finish();
+  if (shared_.verdicts.found() || !shared_.config.checks.invariants ||
+      shared_.config.has_programs())
+    return;
+  std::vector<FinalChecks::Namespace> namespaces;
+  for (const GroupId group : Groups()) {
+    if (group == kSystemGroup) continue;
+    FinalChecks::Namespace one{group, {}, IsWhole(group)};
+    for (const NodeId node : ServingMembers(group)) {
+      if (At(node).replica()->group(group)->configuration().IsVoter(node))
+        one.voters.push_back(&At(node));
+    }
+    if (!one.voters.empty()) namespaces.push_back(std::move(one));
+  }
+  if (shared_.trace.textual()) shared_.trace.Say("the final checks begin");
+  scenario_marks_ = shared_.marks.ByName();
+  final_checks_.emplace(shared_, std::move(namespaces),
+                        max_wait_ns_ > 0 ? max_wait_ns_ : convergence_ns_);
+  phase_ = Phase::kFinal;
+  PollAgain(0);
+}
+
+bool Phases::IsWhole(GroupId group) const {
+  const auto is_healthy_or_gone = [&](const auto& machine) {
+    const NodeId node = machine->id();
+    if (InCore(node)) return !CannotKnow(group, node) || !shared_.members.MayBeMember(group, node);
+    return !shared_.members.MayBeMember(group, node) &&
+           !shared_.members.MayBeMember(kSystemGroup, node);
+  };
+  const auto is_spoiled = [&](NodeId node) {
+    return shared_.invariants.eras().IsSpoiled(node, group);
+  };
+  return shared_.lost_groups.empty() && !shared_.invariants.HasDiverged(group) &&
+         std::ranges::none_of(core_, is_spoiled) &&
+         std::ranges::all_of(machines_, is_healthy_or_gone);
 }
 
 void Phases::Scan() {
@@ -28,20 +67,30 @@ void Phases::Scan() {
 void Phases::LookAtStores(const Machine& machine) {
   if (!shared_.config.checks.invariants) return;
   const auto& groups = machine.replica()->groups();
-  // Only with who was put out (IsAtRest), or with a lost namespace, whose nodes keep trying to rebuild it.
-  const auto fills_a_state = [this](const auto& one) {
-    return one.second.incoming() || (shared_.lost_groups.contains(one.first) &&
-                                     one.second.state_fault() == StateFault::kLost);
-  };
-  if (std::ranges::any_of(groups, fills_a_state)) return;
+  // Only with who was put out (IsAtRest).
+  if (std::ranges::any_of(groups,
+                          [](const auto& one) { return one.second.incoming().has_value(); }))
+    return;
   // Nobody tells him what became of a namespace.
   if (!shared_.members.IsSureMember(kSystemGroup, machine.id())) return;
   const SimDisk& disk = machine.disk();
-  shared_.edges.OnStores(
-      machine.id(), LeftOver(disk.log.rows(), disk.map.rows(), [&](GroupId group) {
-        return shared_.catalogue.IsGone(group) ? std::nullopt
-                                               : shared_.invariants.generation(machine.id(), group);
-      }));
+  // No repair is due of a lost namespace, or at a node that has left one. That node keeps trying to build a later generation.
+  KvImage map = disk.map.rows();
+  for (const auto& one : groups) {
+    const MapSpace state{one.first, one.second.log().start().generation};
+    const bool is_due = !shared_.lost_groups.contains(state.group) &&
+                        shared_.members.IsSureMember(state.group, machine.id());
+    if (is_due || one.second.state_fault() != StateFault::kLost) continue;
+    erase_if(map, [&](const auto& row) {
+      const MapSpace space = ParseMapSpace(row.first).value_or(state);
+      return space.group == state.group && space.generation > state.generation;
+    });
+  }
+  shared_.edges.OnStores(machine.id(), LeftOver(disk.log.rows(), map, [&](GroupId group) {
+                           return shared_.catalogue.IsGone(group)
+                                      ? std::nullopt
+                                      : shared_.invariants.generation(machine.id(), group);
+                         }));
 }
 
 // What each node owes on its own, whatever the others hold.

@@ -9,6 +9,11 @@ namespace {
 
 bool HasDamagedState(const DiskCopy& copy) { return !copy.state || !copy.state->bad_rows.empty(); }
 
+bool IsSureVoter(const CopyContext& context, NodeId node) {
+  return std::ranges::all_of(context.voter_sets,
+                             [node](const NodeSet& voters) { return Contains(voters, node); });
+}
+
 // A crash may take the state back this far.
 void RollBackToLogStart(DiskCopy& copy) {
   copy.state->applied = Index(copy.logs.at({}).start);
@@ -23,11 +28,14 @@ void RollBackToLogStart(DiskCopy& copy) {
 
 void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject) {
   const std::map<GroupId, std::string> before = FindLosses();
+  for (auto& [group, excuse] : excuses_) {
+    if (!before.contains(group)) excuse.clear();
+  }
   inject();
   for (const auto& [group, lost] : FindLosses()) {
     if (before.contains(group)) continue;
     excuses_[group] =
-        absl::StrCat("no intact copy is left of ", lost, " of group ", group.value(), " since ",
+        absl::StrCat(" copy is left of ", lost, " of group ", group.value(), " since ",
                      std::string(fault), " on n", node.value(), " at event ", verdicts_.event());
   }
   if (!disks_.contains(node)) return;
@@ -40,45 +48,104 @@ void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void
 std::map<GroupId, std::string> DataLoss::Excuses() const {
   if (excuses_.empty()) return {};
   const std::map<GroupId, std::string> losses = FindLosses();
-  std::map<GroupId, std::string> excuses = excuses_;
-  std::erase_if(excuses, [&](const auto& one) { return !losses.contains(one.first); });
+  const Disks disks = ReadDisks();
+  std::map<GroupId, std::string> excuses;
+  for (const auto& [group, excuse] : excuses_) {
+    if (excuse.empty() || !losses.contains(group)) continue;
+    const std::optional<ProductLimit> limit = LimitOfLoss(disks, group);
+    excuses[group] = limit ? limit->Excuse("no usable" + excuse) : "no intact" + excuse;
+  }
   return excuses;
 }
 
-std::map<GroupId, std::string> DataLoss::FindRowsChangedBetweenStates() const {
+// Lifts one restriction of the product after the other.
+std::optional<ProductLimit> DataLoss::LimitOfLoss(const Disks& disks, GroupId group) const {
+  const std::vector<DiskCopy> copies = CopiesOf(disks, group);
+  CopyContext context = ContextOf(group);
+  context.members.clear();
+  if (!FindLoss(copies, context)) return kLimitMergedWrite;
+  context.counts_learners = true;
+  if (!FindLoss(copies, context)) return kLimitLearnerCopy;
+  context.voter_sets.clear();
+  if (!FindLoss(copies, context)) return kLimitUndecidedEntry;
+  return ExistsOnAnyDisks(disks, group) ? std::optional(kLimitOfflineCopy) : std::nullopt;
+}
+
+bool DataLoss::ExistsOnAnyDisks(const Disks& disks, GroupId group) const {
+  std::vector<DiskCopy> copies;
+  for (const auto& [node, disk] : disks) {
+    if (std::optional<DiskCopy> copy = ReadCopy(node, disk.rows, group))
+      copies.push_back(*std::move(copy));
+  }
+  CopyContext context = ContextOf(group);
+  context.members.clear();
+  context.voter_sets.clear();
+  return !FindLoss(copies, context);
+}
+
+bool DataLoss::HasAllData() const {
   const Disks disks = ReadDisks();
-  // Below cluster version 5, which the logs' format shows, no node can fetch rows.
-  const bool can_fetch_rows = std::ranges::any_of(disks, [](const auto& one) {
-    const auto identity = one.second.rows.log.find(StoreKey(LogTag::kIdentity));
-    return identity != one.second.rows.log.end() && identity->second.front() >= kVersion5LogFormat;
+  return std::ranges::all_of(members_.groups(), [&](GroupId group) {
+    return group == kSystemGroup || ExistsOnAnyDisks(disks, group);
   });
+}
+
+void DataLoss::CheckStatesAreKept() {
+  if (hit_states_.empty()) return;
+  const Disks disks = ReadDisks();
+  for (const GroupId group : members_.groups()) {
+    for (const DiskCopy& copy : CopiesOf(disks, group)) {
+      const std::string gap = FindGapBeforeLogs(copy).value_or("");
+      verdicts_.Expect(Check::kStateIsKept, gap.empty(), [&] {
+        return absl::StrCat("n", copy.node.value(), " has ", gap, " of group ", group.value(),
+                            " neither in its log nor in its state");
+      });
+    }
+  }
+}
+
+std::map<GroupId, std::string> DataLoss::FindLimitsOfRebuild(ClusterVersion version) const {
+  const Disks disks = ReadDisks();
   std::map<GroupId, std::string> found;
   for (const GroupId group : members_.groups()) {
-    const std::vector<DiskCopy> all = CopiesOf(disks, group);
-    // A node may compact its log before it has found its bad rows. Any other loss is the nodes' fault.
-    std::vector<DiskCopy> whole = all;
-    for (DiskCopy& copy : whole) {
-      if (copy.state) copy.state->bad_rows.clear();
-    }
-    if (group == kSystemGroup || FindLoss(whole, ContextOf(group))) continue;
-    std::vector<DiskCopy> repaired = all;
-    for (DiskCopy& copy : repaired) {
-      if (!copy.state) continue;
+    if (group == kSystemGroup || MustRebuild(disks, group, version)) continue;
+    const std::string states = absl::StrCat("each usable state of group ", group.value());
+    found[group] = MustRebuild(disks, group, kClusterVersion6)
+                       ? kLimitOldClusterVersion.Excuse(
+                             absl::StrCat(states, " is damaged, and the cluster is below version ",
+                                          version < kClusterVersion5 ? 5 : 6))
+                       : kLimitChangedRows.Excuse(
+                             states + " has lost a row that no other holds in the same version");
+  }
+  return found;
+}
+
+bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion version) const {
+  const CopyContext context = ContextOf(group);
+  const std::vector<DiskCopy> all = CopiesOf(disks, group);
+  // A node may compact its log before it has found its bad rows. Any other loss is the nodes' fault.
+  std::vector<DiskCopy> whole = all;
+  for (DiskCopy& copy : whole) {
+    if (copy.state) copy.state->bad_rows.clear();
+  }
+  if (FindLoss(whole, context)) return true;
+  std::vector<DiskCopy> repaired = all;
+  for (DiskCopy& copy : repaired) {
+    if (copy.state && version >= kClusterVersion5) {
+      const bool is_replayed = std::ranges::any_of(all, [&](const DiskCopy& other) {
+        return IsSureVoter(context, other.node) &&
+               ReplayRestoresRows(disks.at(other.node).rows, group, other, copy);
+      });
       std::erase_if(copy.state->bad_rows, [&](const std::string& key) {
-        return can_fetch_rows && std::ranges::any_of(all, [&](const DiskCopy& other) {
+        return is_replayed || std::ranges::any_of(all, [&](const DiskCopy& other) {
                  return HasIdenticalRow(disks.at(copy.node).rows, {group, copy.generation}, key,
                                         disks.at(other.node).rows, {group, other.generation});
                });
       });
-      if (HasDamagedState(copy)) copy.state.reset();
     }
-    if (!FindLoss(repaired, ContextOf(group))) continue;
-    found[group] =
-        absl::StrCat("each usable state of group ", group.value(),
-                     can_fetch_rows ? " has lost a row that no other holds in the same version"
-                                    : " is damaged, and the cluster is below version 5");
+    if (HasDamagedState(copy)) copy.state.reset();
   }
-  return found;
+  return !FindLoss(repaired, context);
 }
 
 bool DataLoss::IsWithinBudget(const Hit& hit, std::size_t max_states) const {

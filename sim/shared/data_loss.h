@@ -2,6 +2,8 @@
 //
 // Model: the disks are read just before and just after each fault that can destroy data (sim/check/copies.h). A namespace is
 //   excused only if it could be rebuilt before and cannot after, so a loss that the nodes cause themselves is never excused.
+//   If the bytes still exist and the product cannot use them, the excuse names that limit (sim/check/limits.h).
+// Reported id: REPAIR-5.
 #pragma once
 #include <functional>
 #include <map>
@@ -14,6 +16,7 @@
 #include "engine/ports.h"
 #include "sim/check/copies.h"
 #include "sim/check/invariants.h"
+#include "sim/check/limits.h"
 #include "sim/check/violation.h"
 #include "sim/shared/members.h"
 
@@ -36,7 +39,7 @@ class DataLoss {
     bool fails_reads = false;
   };
 
-  DataLoss(const Verdicts& verdicts, Invariants& invariants, const Members& members)
+  DataLoss(Verdicts& verdicts, Invariants& invariants, const Members& members)
       : verdicts_(verdicts), invariants_(invariants), members_(members) {}
 
   void AddDisk(NodeId node, std::function<Disk()> read) { disks_[node] = std::move(read); }
@@ -45,9 +48,11 @@ class DataLoss {
   void Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject);
   // By namespace: what was lost, and by which fault. Those that a copy in memory has saved since are left out.
   std::map<GroupId, std::string> Excuses() const;
-  // The namespaces in which each row has an intact copy, but each state that the logs can continue has lost a row that
-  // no other state holds with the same content. Only salvage is sure to help them. Ask once the nodes have had their time.
-  std::map<GroupId, std::string> FindRowsChangedBetweenStates() const;
+  // The namespaces whose damaged states no rebuild is sure to combine. Ask once the nodes have had their time.
+  std::map<GroupId, std::string> FindLimitsOfRebuild(ClusterVersion version) const;
+  // Whether all disks together, those of stopped and removed nodes too, hold every namespace.
+  bool HasAllData() const;
+  void CheckStatesAreKept();
   bool has_happened() const { return !excuses_.empty(); }
 
   void OnStateHit(NodeId node, const MapSpace& space) { hit_states_.emplace(node, space); }
@@ -66,12 +71,16 @@ class DataLoss {
   std::vector<DiskCopy> CopiesOf(const Disks& disks, GroupId group) const;
   CopyContext ContextOf(GroupId group) const;
   std::map<GroupId, std::string> FindLosses() const;
+  bool ExistsOnAnyDisks(const Disks& disks, GroupId group) const;
+  // Why the product cannot use the bytes of a lost namespace; nullopt: they are gone.
+  std::optional<ProductLimit> LimitOfLoss(const Disks& disks, GroupId group) const;
+  bool MustRebuild(const Disks& disks, GroupId group, ClusterVersion version) const;
 
-  const Verdicts& verdicts_;
+  Verdicts& verdicts_;
   Invariants& invariants_;
   const Members& members_;
   std::map<NodeId, std::function<Disk()>> disks_;
-  std::map<GroupId, std::string> excuses_;
+  std::map<GroupId, std::string> excuses_;  // empty: the namespace was saved after all
   std::set<std::pair<NodeId, MapSpace>> hit_states_;
 };
 

@@ -6,6 +6,7 @@
 
 #include "sim/cases/step_recorder.h"
 #include "sim/check/black_box.h"
+#include "sim/check/limits.h"
 #include "sim/client/request_figures.h"
 #include "sim/history/jsonl.h"
 #include "sim/world/warnings.h"
@@ -44,6 +45,13 @@ Counters PassedOver(const Verdicts& verdicts) {
   return counters;
 }
 
+std::string ExcuseOfLostGroups(const Shared& shared) {
+  std::string text;
+  for (const auto& [group, excuse] : shared.lost_groups)
+    text += (text.empty() ? "" : "; ") + excuse;
+  return text;
+}
+
 std::string TextOf(const CheckFailure& failure) {
   std::string file = failure.file;
   const std::size_t slash = file.rfind('/');
@@ -75,7 +83,7 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.injected = world.Injected();
   result.aimed = world.AimedPairs();
   result.ignored = PassedOver(shared.verdicts);
-  result.marks = shared.marks.ByName();
+  result.marks = world.phases().Marks();
   result.states = world.States();
   result.sightings = world.Sightings();
   result.operations = shared.operations.counts();
@@ -123,9 +131,10 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
     result.verdict = Verdict::kExcused;
     result.certificate = world.phases().excuse();
     result.excuse = Render(*result.certificate);
+    if (shared.data_loss.HasAllData()) result.excuse = kLimitLostQuorum.Excuse(result.excuse);
   } else if (shared.promise_broken || !shared.lost_groups.empty()) {
     result.verdict = Verdict::kExcused;
-    result.excuse = shared.promise_broken ? shared.broken_by : shared.lost_groups.begin()->second;
+    result.excuse = shared.promise_broken ? shared.broken_by : ExcuseOfLostGroups(shared);
   } else if (seen.unknown) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "the search for an order ran out of its budget";

@@ -1,0 +1,185 @@
+#include "sim/phases/final_checks.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/rows/row.h"
+#include "storage/keys.h"
+#include "storage/rows.h"
+
+namespace quorate::sim {
+namespace {
+
+// Further namespaces get only a read and a write.
+constexpr std::size_t kFullyProbedNamespaces = 3;
+
+// The others are meant to outlast their cause, or have one that healing does not remove.
+constexpr std::array kAlarmsThatClear = {"disk_stalled",
+                                         "disk_low",
+                                         "state_lost",
+                                         "state_unrepairable",
+                                         "replica_diverged",
+                                         "state_store_stalled",
+                                         "no_leader",
+                                         "replica_stalled",
+                                         "removed",
+                                         "log_damaged",
+                                         "member_change_blocked",
+                                         "state_unreadable"};
+
+const ModeState& ModeAt(const Machine& machine, GroupId group) {
+  return machine.replica()->group(group)->mode();
+}
+
+std::deque<Probe::Kind> AllProbeKinds(Mode mode) {
+  using enum Probe::Kind;
+  std::deque kinds = {kRead,  kWrite,        kWaitForMajority, kStaleRead,
+                      kRange, kWriteWithTtl, kInspection};
+  if (mode == Mode::kStrong) {
+    kinds.insert(kinds.end(), {kWriteWithId, kConditionalWrite, kProcedure, kDelete});
+  } else {
+    kinds.insert(kinds.end(), {kQuorumRead, kQuorumWrite, kDelete});
+  }
+  return kinds;
+}
+
+// A tombstone of an eventual era, or a row that had expired by `date_ms`.
+std::optional<std::string> FindGarbageRow(Machine& machine, GroupId group, std::uint64_t date_ms) {
+  const DiskRows disk = machine.disk_faults().ReadDisk(nullptr).rows;
+  const Raft& raft = *machine.replica()->group(group);
+  const std::string prefix = TablePrefix({group, raft.log().start().generation}, Table::kRow);
+  for (auto at = disk.map.lower_bound(prefix);
+       at != disk.map.end() && at->first.starts_with(prefix); ++at) {
+    RowView row;
+    if (!DecodeRow(Unseal(at->first, at->second, disk.seed).value_or(""), row)) continue;
+    const bool is_garbage = row.tombstone() ? raft.mode().mode == Mode::kEventual
+                                            : row.expiry_ms != 0 && row.expiry_ms <= date_ms;
+    if (is_garbage)
+      return (row.tombstone() ? "the tombstone of " : "the expired key ") +
+             at->first.substr(prefix.size());
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+FinalChecks::FinalChecks(Shared& shared, std::vector<Namespace> namespaces, std::int64_t step_ns)
+    : shared_(shared),
+      namespaces_(std::move(namespaces)),
+      step_ns_(step_ns),
+      deadline_(shared.now() + step_ns) {
+  for (const Namespace& one : namespaces_) {
+    for (const Machine* const voter : one.voters)
+      started_ms_ = std::min(started_ms_, MillisOf(voter->replica()->clock().DateAt(voter->now())));
+  }
+}
+
+bool FinalChecks::Poll() {
+  while (step_ != Step::kDone && IsStepDone()) {
+    step_ = static_cast<Step>(static_cast<int>(step_) + 1);
+    deadline_ = shared_.now() + step_ns_;
+    if (step_ != Step::kDone) StartProbes();
+  }
+  return step_ == Step::kDone;
+}
+
+bool FinalChecks::IsStepDone() {
+  // A check that is being ignored must not keep the run from ending.
+  const auto is_done = [this](Check check, const std::optional<std::string>& missing) {
+    shared_.edges.OnDue(check, missing, shared_.now(), deadline_);
+    return !missing || (shared_.now() >= deadline_ && !shared_.verdicts.found());
+  };
+  for (const Namespace& one : namespaces_) {
+    for (const Machine* const voter : one.voters) {
+      if (voter->serving() && voter->replica()->group(one.group) != nullptr) continue;
+      if (is_done(Check::kEachNodeServes, NodeName(voter->id()) + " does not serve"))
+        step_ = Step::kDone;
+      return false;
+    }
+  }
+  if (step_ != Step::kCleanUp) return is_done(Check::kEachNodeServes, PollProbes());
+  return is_done(Check::kGarbageIsCollected, FindGarbage()) &&
+         is_done(Check::kAlarmClears, FindAlarm());
+}
+
+void FinalChecks::StartProbes() {
+  using enum Probe::Kind;
+  if (step_ == Step::kSwitch) {
+    std::erase_if(namespaces_, [this](const Namespace& one) {
+      return !one.is_whole || !shared_.invariants.eras().IsEventual(one.group);
+    });
+    namespaces_.resize(std::min(namespaces_.size(), kFullyProbedNamespaces));
+  }
+  for (std::size_t nth = 0; nth < namespaces_.size(); ++nth) {
+    const Namespace& one = namespaces_[nth];
+    const Mode mode = ModeAt(*one.voters.front(), one.group).mode;
+    if (step_ == Step::kSwitch) {
+      AddProbe(*one.voters.front(), one.group,
+               {mode == Mode::kStrong ? kSwitchToEventual : kSwitchToStrong});
+      continue;
+    }
+    for (Machine* const voter : one.voters) {
+      std::deque kinds =
+          nth < kFullyProbedNamespaces ? AllProbeKinds(mode) : std::deque{kRead, kWrite};
+      if (mode == Mode::kEventual && one.is_whole) kinds.push_back(kWriteToAll);
+      if (nth == 0 && shared_.members.IsSureMember(kSystemGroup, voter->id()))
+        kinds.push_back(kCatalogueRead);
+      AddProbe(*voter, one.group, std::move(kinds));
+    }
+  }
+}
+
+void FinalChecks::AddProbe(Machine& machine, GroupId group, std::deque<Probe::Kind> kinds) {
+  probes_.emplace_back(machine, group, std::move(kinds),
+                       static_cast<std::uint32_t>(probes_.size()));
+}
+
+std::optional<std::string> FinalChecks::PollProbes() {
+  std::optional<std::string> missing;
+  for (Probe& probe : probes_) {
+    std::optional<std::string> awaited = probe.Poll();
+    if (!missing) missing = std::move(awaited);
+  }
+  if (missing || step_ != Step::kSwitch) return missing;
+  for (const Namespace& one : namespaces_) {
+    for (const Machine* const voter : one.voters) {
+      if (ModeAt(*voter, one.group).era != ModeAt(*one.voters.front(), one.group).era)
+        return absl::StrCat("the voters of group ", one.group.value(), " stay in different eras");
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> FinalChecks::FindAlarm() const {
+  if (namespaces_.empty() || !std::ranges::all_of(namespaces_, &Namespace::is_whole))
+    return std::nullopt;
+  for (const Machine* const voter : namespaces_.front().voters) {
+    // A node that was taken out of a single namespace may never learn of it.
+    const auto is_member = [&](GroupId group) {
+      return shared_.members.IsSureMember(group, voter->id());
+    };
+    if (!std::ranges::all_of(shared_.members.groups(), is_member)) continue;
+    for (const Alarm& alarm : voter->host()->health().Alarms(*voter->replica(), voter->now())) {
+      if (alarm.is_active && std::ranges::count(kAlarmsThatClear, std::string_view(alarm.name)) > 0)
+        return absl::StrCat(NodeName(voter->id()), " still raises the alarm ", alarm.name);
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> FinalChecks::FindGarbage() const {
+  for (const Namespace& one : namespaces_) {
+    if (!one.is_whole) continue;
+    for (Machine* const voter : one.voters) {
+      if (const std::optional<std::string> row = FindGarbageRow(*voter, one.group, started_ms_))
+        return absl::StrCat("group ", one.group.value(), ": ", NodeName(voter->id()),
+                            " still stores ", *row);
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,136 @@
+#include "sim/phases/probe.h"
+
+#include <array>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/envelope.h"
+#include "sim/client/operation.h"
+#include "sim/machine/adapter.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::uint32_t kFirstProbeClient = 10'000;
+
+constexpr std::array kProbeNames = {"read",
+                                    "write",
+                                    "stale read",
+                                    "range",
+                                    "write with a TTL",
+                                    "delete",
+                                    "wait for a majority",
+                                    "inspection",
+                                    "read of the catalogue",
+                                    "write with a request ID",
+                                    "conditional write",
+                                    "procedure",
+                                    "quorum read",
+                                    "quorum write",
+                                    "write to all members",
+                                    "switch to strong",
+                                    "switch to eventual"};
+static_assert(kProbeNames.size() == static_cast<std::size_t>(Probe::Kind::kSwitchToEventual) + 1);
+
+}  // namespace
+
+Probe::Probe(Machine& machine, GroupId group, std::deque<Kind> kinds, std::uint32_t number)
+    : machine_(machine),
+      group_(group),
+      kinds_(std::move(kinds)),
+      reader_{kFirstProbeClient + number},
+      socket_(
+          std::make_shared<Socket>(Socket{&reader_, Socket::kFirstProbeId + number, machine.id()})),
+      copies_to_await_(std::ssize(machine.replica()->group(group)->configuration().incoming) / 2) {}
+
+std::optional<std::string> Probe::Poll() {
+  for (const service::Result& result : std::exchange(socket_->probe_results, {})) {
+    is_waiting_ = false;
+    if (IsServed(result)) {
+      kinds_.pop_front();
+      last_failure_.clear();
+    } else {
+      last_failure_ = result.is_done() ? "incomplete" : ReasonOf(result);
+    }
+  }
+  if (kinds_.empty()) return std::nullopt;
+  if (machine_.serving() && !std::exchange(is_waiting_, true)) {
+    ClientRequestItem request = NextRequest();
+    machine_.adapter().Receive({socket_, socket_->calls_sent++, {std::move(request)}});
+    machine_.ScheduleService();
+  }
+  return absl::StrCat(NodeName(machine_.id()), " serves no ",
+                      kProbeNames.at(static_cast<std::size_t>(kinds_.front())), " in group ",
+                      group_.value(), ": ", last_failure_.empty() ? "no reply" : last_failure_);
+}
+
+ClientRequestItem Probe::NextRequest() {
+  using Form = ConnectionRequest::Kind;
+  const std::string key = absl::StrCat("~", machine_.id().value());
+  const std::string value = absl::StrCat("c", reader_.client, ".", socket_->calls_sent);
+  const std::string get = EncodedTxn({GetOp{key}});
+  const std::string put = EncodedTxn({PutOp{key, value}});
+  const auto data = [this](ConnectionRequest request) {
+    return ClientRequestItem{group_, DataRequest{std::move(request)}};
+  };
+  switch (kinds_.front()) {
+    case Kind::kRead:
+      return data({.txn = get});
+    case Kind::kWrite:
+      return data({.txn = put});
+    case Kind::kStaleRead:
+      return data({.txn = get, .reads_stale = true});
+    case Kind::kRange:
+      return data({.kind = Form::kRead, .txn = EncodedTxn({RangeOp{key, "", 1}})});
+    case Kind::kWriteWithTtl:
+      return data({.txn = EncodedTxn({PutOp{key, value, {Ttl::Kind::kRelative, 3'600'000}}})});
+    case Kind::kDelete:
+      return data({.txn = EncodedTxn({DeleteOp{key}})});
+    case Kind::kWaitForMajority:
+      return data({.kind = Form::kWait, .count = copies_to_await_, .span_ns = Seconds(1).ns});
+    case Kind::kInspection:
+      return {group_, service::InspectNamespace{group_}};
+    case Kind::kCatalogueRead:
+      return {kSystemGroup, service::AwaitCatalogue{}};
+    case Kind::kWriteWithId: {
+      const std::uint64_t session = std::uint64_t{reader_.client} << 32 | socket_->calls_sent;
+      return {
+          group_,
+          DataRequest{.request = {.kind = Form::kWrite, .txn = put, .count = 1},
+                      .id = {{SessionId(kFirstNamedSession.value() + session), SessionSeq(1)}}}};
+    }
+    case Kind::kConditionalWrite:
+      return data(
+          {.txn = EncodeTxn({{{key, TxnCompare::Test::kPresent}}, {PutOp{key, value}}, {}})});
+    case Kind::kProcedure:
+      return data({.kind = Form::kProcedure, .txn = EncodedTxn({GetOp{key}, PutOp{key, value}})});
+    case Kind::kQuorumRead:
+      return data({.kind = Form::kRead, .txn = get, .level = ConnectionRequest::Level::kQuorum});
+    case Kind::kQuorumWrite:
+      return data({.kind = Form::kWrite, .txn = put, .count = kQuorumOfCopies.value()});
+    case Kind::kWriteToAll:
+      return data({.kind = Form::kWrite, .txn = put, .count = kAllCopies.value()});
+    case Kind::kSwitchToStrong:
+      return {group_, service::SwitchNamespace{group_, Mode::kStrong, std::nullopt}};
+    case Kind::kSwitchToEventual:
+      return {group_, service::SwitchNamespace{group_, Mode::kEventual, std::nullopt}};
+  }
+  UNREACHABLE("closed list");
+}
+
+bool Probe::IsServed(const service::Result& result) const {
+  if (result.is_done()) {
+    if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
+      return std::cmp_greater_equal(replicas->count, copies_to_await_);
+    const auto* const reply = std::get_if<SwitchReply>(&result.body);
+    return reply == nullptr ||
+           (reply->now.mode == Mode::kStrong) == (kinds_.front() == Kind::kSwitchToStrong);
+  }
+  // Healing changes no limit, wall clock or release.
+  const Refusal refusal = result.outcome.refusal;
+  return refusal == Refusal::kOverQuota || refusal == Refusal::kTooBig ||
+         refusal == Refusal::kClockSkewed || result.failure == service::Failure::kNeedsUpgrade ||
+         result.failure == service::Failure::kNeedsVersion4;
+}
+
+}  // namespace quorate::sim
