@@ -20,7 +20,8 @@ EventualWrite WriteOfRow(const MapRow& stored) {
           .expiry_ms = row.tombstone() ? 0 : row.expiry_ms,
           .replaced = row.replaced,
           .is_refresh = is_refresh,
-          .value_version = is_refresh ? row.version : Version()};
+          .value_version = is_refresh ? row.version : Version(),
+          .seen = row.seen};
 }
 
 // Puts "key9" before "key10".
