@@ -266,6 +266,7 @@ sim_batches = {
     'cli/process_sockets.cc',
     'cli/process_tree.cc',
     'cli/program_runs.cc',
+    'cli/service_port.cc',
     'cli/record.cc',
     'cli/reference.cc',
     'cli/replay_verb.cc',

@@ -21,9 +21,10 @@ struct Violation {
   std::uint64_t event = 0;  // number of the event at which it was seen
 };
 
-// A user's program has exited with an error, or failed SIM.ASSERT. These are no checks, and cannot be ignored.
+// A user's program has exited with an error, failed SIM.ASSERT, or is stuck. These are no checks, and cannot be ignored.
 inline bool IsOfProgram(std::string_view id) {
-  return id == "CLIENT" || id == "SETUP" || id == "CHECK";
+  return id == "CLIENT" || id == "SETUP" || id == "CHECK" || id == "SERVICE" ||
+         id == "LIVE-PROGRAM";
 }
 
 // Keeps the first violation. Checkers report into it; the run asks `found()` after every event.

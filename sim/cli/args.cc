@@ -157,18 +157,29 @@ RunArgs ParseTest(SubcommandReader& in) {
   std::uint64_t clients = 0;
   std::string date;
   in.Add({{"--date", &date}});
+  std::uint64_t services = 0;
   in.Add({{"--client", &args.programs.client, kNotEmpty},
           {"--clients", &clients, 1, kMaxProgramClients},
+          {"--service", &args.programs.service, kNotEmpty},
+          {"--services", &services, 1, kMaxProgramServices},
+          {"--ready", &args.programs.ready, kNotEmpty},
           {"--setup", &args.programs.setup, kNotEmpty},
           {"--check", &args.programs.check, kNotEmpty},
           {"--kill", &args.programs.kills},
+          {"--refuse", &args.programs.refuses},
+          {"--silence", &args.programs.silences},
           {"--concurrent", &args.programs.is_concurrent},
           {"--real-time", &args.programs.is_paced},
           {"--no-preload", &args.programs.has_real_clock},
           {"--program-timeout", &args.programs.timeout_s, 1, kYearInSeconds}});
   ReadSuite(in, args);
   args.programs.clients = static_cast<std::uint32_t>(clients);
-  in.Require(in.Has("--client"), "test", "needs --client COMMAND, the program to test");
+  args.programs.services = static_cast<std::uint32_t>(services);
+  in.Require(args.programs.has_programs(), "test",
+             "needs --client COMMAND or --service COMMAND, the program to test");
+  in.Require(in.Has("--client") || clients == 0, "--clients", "needs --client");
+  for (const char* const option : {"--services", "--ready"})
+    in.Require(in.Has("--service") || !in.Has(option), option, "needs --service");
   for (const std::string& path : args.paths) {
     in.Require(!path.ends_with(".py") && !path.ends_with(".js") && !path.ends_with(".sh"), path,
                "is not a scenario; put a command and its arguments in quotes");

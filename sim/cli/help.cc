@@ -43,9 +43,14 @@ replay without the programs.
 
   --client COMMAND  the shell command of each client
   --clients N       how many run together (default 3)
+  --service COMMAND a server or daemon, which runs until after the check; without --client, faults last until the horizon
+  --services N      how many instances (default 2)
+  --ready COMMAND   is repeated for each instance until it succeeds; by default, an instance is ready when it listens
   --setup COMMAND   runs first, before the faults
   --check COMMAND   runs last, when the clients have exited and the cluster has healed
-  --kill            kill clients just before or after a command, and start them again
+  --kill            kill clients and services just before or after a command, and start them again
+  --refuse          refuse connections for some seconds, as a node does while it restarts
+  --silence         let connections fall silent for good, so that only a timeout ends the wait
   --concurrent      a seed need not repeat; automatic for a run with etcd, or with commands in flight at once
   --real-time       pace the run by real time, for Go and static programs; automatic if they use etcd
   --date DATE       when the programs start, like 2030-12-31T23:59:30Z, or now: the real date of each run (default: the
@@ -55,7 +60,7 @@ replay without the programs.
   --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,
                     reset connections, lost replies, held commands and paused clients), application_eventual (the same
                     in an eventual namespace), application_switch (with mode switches) or application_harsh (with
-                    kills, and commands that arrive after their connection was reset)
+                    kills, refused and silent connections, and commands that arrive after their connection was reset)
   --seeds N, --first-seed S, -j N, --shard I/N, --fail-fast, --strict, --time-limit S, --run-limit S, --json FILE,
   --junit FILE, --shrink S (default 60), --out DIR, --verbose, --quiet, --ignore-check ID[,ID...],
   --without PATH[,PATH...]   as for run
@@ -65,6 +70,8 @@ environment of a program
   QUORATE_ETCD      http://127.0.0.1:PORT, with etcd's API on the same keys
   QUORATE_RESTARTS  how often this client has been killed
   QUORATE_CLIENT    its number, from 0; QUORATE_CLIENTS is the number of clients
+  QUORATE_PORTS     the services' ports on 127.0.0.1, with commas; QUORATE_SERVICES is their number
+  PORT              of a service: its own; QUORATE_SERVICE is its number, from 0
   QUORATE_SEED      the seed of the run, for the program's own random choices
   QUORATE_DIR       an empty directory that the programs of this run share
 
@@ -74,7 +81,7 @@ commands that the simulator answers
   SIM.EVENT text    records an event; SIM.EVENTS lists all, each as time, program number and text
   SIM.ASSERT condition [message]   fails the run if the condition is 0, false or empty
 
-exit codes: 1 a program failed; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.)",
+exit codes: 1 a program failed; 2 one is stuck; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.)",
      R"(test --client 'python3 worker.py' --clients 3 --check 'python3 audit.py' --seeds 200
 test quorate-sim-failures/safety-CHECK/shrunk.json --client 'python3 worker.py' --check 'python3 audit.py')"},
     {"explore", "[PATH...]",

@@ -35,6 +35,8 @@ std::vector<FaultGroup> FaultGroups() {
        {"programs.hold", "programs.late_request"}, true},
       {"client pause", "client pauses", kNone, {"programs.pause"}, true},
       {"client kill", "client kills", kNone, {"programs.kill"}, true, "--kill"},
+      {"connection refusal", "connection refusals", kNone, {"programs.refuse"}, true, "--refuse"},
+      {"silent connection", "silent connections", kNone, {"programs.silence"}, true, "--silence"},
       {"partition", "partitions", kPartition, {}, true},
       {"node crash", "node crashes", kCrash, {}, true},
       {"node pause", "node pauses", kPause},

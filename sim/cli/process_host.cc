@@ -2,17 +2,38 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <utility>
 
-#include "sim/cli/process_program.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
+namespace {
 
-ProcessHost::ProcessHost(const ProgramCommands& commands, const ProgramsConfig& config)
-    : commands_(commands), config_(config), directory_(Cat(commands.directory, "/", getpid())) {
+// A service that does not listen by then is taken for a daemon without a port.
+constexpr Duration kMaxTimeToListen = Seconds(5);
+constexpr Duration kPortProbeInterval = Milliseconds(50);
+constexpr const char* kProbeScript = R"(export PORT QUORATE_SERVICE=0
+for PORT in $(IFS=,; echo $QUORATE_PORTS); do
+  attempts=0
+  until sh -c "$QUORATE_READY"; do
+    code=$?
+    case $code in 126 | 127) exit $code ;; esac
+    [ $((attempts += 1)) -le 60 ] || { echo "error: service $QUORATE_SERVICE is not ready after 60 s"; exit 1; }
+    sleep 1
+  done
+  QUORATE_SERVICE=$((QUORATE_SERVICE + 1))
+done)";
+
+}  // namespace
+
+ProcessHost::ProcessHost(const ProgramCommands& commands, const RunConfig& config)
+    : commands_(commands),
+      config_(config.programs),
+      directory_(Cat(commands.directory, "/", getpid())),
+      horizon_ns_(config.time.horizon_ns) {
   std::error_code error;
   std::filesystem::remove_all(directory_, error);
   std::filesystem::create_directory(directory_, error);
@@ -24,10 +45,32 @@ ProcessHost::~ProcessHost() {
   std::filesystem::remove_all(directory_, error);
 }
 
+absl::Status ProcessHost::AddServices(std::uint32_t number,
+                                      SupervisedProcess::Environment& environment) {
+  while (ports_.size() < config_.services) {
+    absl::StatusOr<ServicePort> port = ServicePort::Reserve(config_.seed * kMaxProgramServices);
+    if (!port.ok()) return port.status();
+    ports_.push_back(*std::move(port));
+  }
+  std::string ports;
+  for (const ServicePort& port : ports_) ports += Cat(ports.empty() ? "" : ",", port.number());
+  environment.emplace_back("QUORATE_PORTS", ports);
+  environment.emplace_back("QUORATE_SERVICES", Cat(config_.services));
+  const ProgramRole role = RoleOfProgram(number, config_.clients);
+  if (role == ProgramRole::kProbe) environment.emplace_back("QUORATE_READY", commands_.ready);
+  if (role != ProgramRole::kService) return absl::OkStatus();
+  const std::uint32_t service = number - FirstService(config_.clients);
+  environment.emplace_back("QUORATE_SERVICE", Cat(service));
+  environment.emplace_back("PORT", Cat(ports_[service].number()));
+  return absl::OkStatus();
+}
+
 absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command) {
   Program& program = programs_[number];
   absl::StatusOr<ProcessSockets> sockets = ProcessSockets::Open(program.connections);
   if (!sockets.ok()) return sockets.status();
+  if (now_ns_ < program.refused_until_ns) sockets->Refuse();
+  program.started_ns = now_ns_;
   const auto [redis_port, etcd_port] = sockets->ports();
   SupervisedProcess::Environment environment = {
       {"QUORATE_URL", Cat("redis://127.0.0.1:", redis_port)},
@@ -37,6 +80,7 @@ absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command
       {"QUORATE_RESTARTS", Cat(program.restarts)},
       {"QUORATE_SEED", Cat(config_.seed)},
       {"QUORATE_DIR", directory_}};
+  if (absl::Status added = AddServices(number, environment); !added.ok()) return added;
   // Otherwise the order of a Python set differs in each process.
   if (std::getenv("PYTHONHASHSEED") == nullptr) environment.emplace_back("PYTHONHASHSEED", "0");
   // So that a client that is killed has printed what it has to say.
@@ -53,30 +97,113 @@ absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command
   }
   auto process = SupervisedProcess::Start(command, environment);
   if (!process.ok()) return process.status();
-  program.running = std::make_unique<ProcessProgram>(commands_, *std::move(sockets),
-                                                     std::move(clock), *std::move(process));
+  ProcessPeers& peers = *this;
+  program.running =
+      std::make_unique<ProcessProgram>(commands_, peers, RoleOfProgram(number, config_.clients),
+                                       *std::move(sockets), std::move(clock), *std::move(process));
   program.running->BeginTurn(now_ns_);
   return absl::OkStatus();
 }
 
-void ProcessHost::BeginTurn(std::uint32_t program, std::int64_t now_ns) {
+void ProcessHost::SetTime(std::int64_t now_ns) {
   now_ns_ = now_ns;
+  are_all_settled_ = false;
   for (const auto& [number, one] : programs_) {
-    if (one.running && one.running->has_exited()) one.running->FollowClock(now_ns);
-    if (one.running && number == program) one.running->BeginTurn(now_ns);
+    if (one.running == nullptr) continue;
+    if (now_ns >= one.refused_until_ns) one.running->sockets().EndRefusal();
+    one.running->FollowClock(now_ns);
   }
 }
 
+void ProcessHost::BeginTurn(std::uint32_t program, std::int64_t now_ns) {
+  SetTime(now_ns);
+  std::unique_ptr<ProcessProgram>& running = programs_[program].running;
+  if (running && running->has_exited()) {  // the probe runs twice
+    programs_[program].connections = running->next_connection();
+    running.reset();
+  }
+  if (running) running->BeginTurn(now_ns);
+}
+
+std::string ProcessHost::CommandOf(ProgramRole role) const {
+  switch (role) {
+    case ProgramRole::kClient:
+      return commands_.client;
+    case ProgramRole::kSetup:
+      return commands_.setup;
+    case ProgramRole::kCheck:
+      return commands_.check;
+    case ProgramRole::kProbe:
+      return commands_.ready.empty() ? "" : kProbeScript;
+    case ProgramRole::kService:
+      // With a trap, the shell waits for its command to shut down.
+      return "trap 'exit $?' TERM; " + commands_.service;
+  }
+  UNREACHABLE("closed list");
+}
+
+ProgramAction ProcessHost::AwaitPorts() {
+  for (std::uint32_t i = 0; i < ports_.size(); ++i) {
+    const Program& service = programs_[FirstService(config_.clients) + i];
+    if (now_ns_ < service.started_ns + kMaxTimeToListen.ns && !ports_[i].has_listener())
+      return ProgramWait{now_ns_ + kPortProbeInterval.ns};
+  }
+  return ProgramStep();
+}
+
 absl::StatusOr<ProgramAction> ProcessHost::Next(std::uint32_t program) {
-  const std::string& command = program < config_.clients    ? commands_.client
-                               : program == config_.clients ? commands_.setup
-                                                            : commands_.check;
-  if (command.empty()) return ProgramStep();
-  if (programs_[program].running == nullptr) {
+  const std::unique_ptr<ProcessProgram>& running = programs_[program].running;
+  if (running == nullptr) {
+    const ProgramRole role = RoleOfProgram(program, config_.clients);
+    const std::string command = CommandOf(role);
+    if (command.empty() && role == ProgramRole::kProbe) return AwaitPorts();
+    if (command.empty() && role == ProgramRole::kClient && now_ns_ < horizon_ns_)
+      return ProgramWait{horizon_ns_};
+    if (command.empty()) return ProgramStep();
     if (const absl::Status started = Start(program, command); !started.ok())
       return absl::NotFoundError(Cat("cannot start: ", std::string(started.message())));
   }
-  return programs_[program].running->Next();
+  absl::StatusOr<ProgramAction> action = running->Next();
+  are_all_settled_ =
+      action.ok() && std::holds_alternative<ProgramWait>(*action) && running->has_settled_peers();
+  return action;
+}
+
+bool ProcessHost::are_linked() const { return config_.services > 0 || run_clock_.has_listeners(); }
+
+bool ProcessHost::SettleOthers(const ProcessProgram* self) {
+  if (!are_linked()) return false;
+  bool has_run = false;
+  for (const auto& [number, one] : programs_) {
+    if (one.running && one.running.get() != self) has_run |= one.running->SettleOutOfTurn();
+  }
+  are_all_settled_ = !has_run;
+  return has_run;
+}
+
+bool ProcessHost::DoOthersNeedTurns(const ProcessProgram* self) const {
+  return std::ranges::any_of(programs_, [self](const auto& one) {
+    const ProcessProgram* const other = one.second.running.get();
+    return other != nullptr && other != self && other->needs_turn();
+  });
+}
+
+std::vector<std::uint32_t> ProcessHost::TakeWoken() {
+  // Programs that keep waking each other continue in their turns, which have a time limit.
+  constexpr int kMaxRounds = 100;
+  for (int round = 0; round < kMaxRounds && !are_all_settled_ && are_linked(); ++round)
+    SettleOthers(nullptr);
+  std::vector<std::uint32_t> woken;
+  for (const auto& [number, one] : programs_) {
+    if (one.running && one.running->TakeWoken()) woken.push_back(number);
+  }
+  return woken;
+}
+
+void ProcessHost::Refuse(std::uint32_t number, std::int64_t until_ns) {
+  Program& program = programs_[number];
+  program.refused_until_ns = std::max(program.refused_until_ns, until_ns);
+  if (program.running) program.running->sockets().Refuse();
 }
 
 void ProcessHost::Deliver(std::uint32_t program, const ProgramInput& input) {
@@ -85,7 +212,8 @@ void ProcessHost::Deliver(std::uint32_t program, const ProgramInput& input) {
 
 void ProcessHost::Freeze(std::uint32_t program) { programs_.at(program).running->Freeze(); }
 
-ProgramStep ProcessHost::Kill(std::uint32_t number) {
+ProgramStep ProcessHost::Kill(std::uint32_t number, std::int64_t now_ns) {
+  SetTime(now_ns);
   Program& program = programs_[number];
   const std::unique_ptr<ProcessProgram> running = std::move(program.running);
   if (running == nullptr) return {};

@@ -4,19 +4,20 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "sim/cli/process_clock.h"
+#include "sim/cli/process_program.h"
+#include "sim/cli/service_port.h"
 #include "sim/client/program_host.h"
 #include "sim/scenario/config.h"
 
 namespace quorate::sim {
 
-class ProcessProgram;
-
-class ProcessHost final : public ProgramHost {
+class ProcessHost final : public ProgramHost, private ProcessPeers {
  public:
   // The references must outlive the host.
-  ProcessHost(const ProgramCommands& commands, const ProgramsConfig& config);
+  ProcessHost(const ProgramCommands& commands, const RunConfig& config);
   // Kills what still runs, and deletes the run's directory.
   ~ProcessHost() override;
   ProcessHost(const ProcessHost&) = delete;
@@ -26,23 +27,39 @@ class ProcessHost final : public ProgramHost {
   void Deliver(std::uint32_t program, const ProgramInput& input) override;
   absl::StatusOr<ProgramAction> Next(std::uint32_t program) override;
   void Freeze(std::uint32_t program) override;
-  ProgramStep Kill(std::uint32_t program) override;
+  ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) override;
+  void Refuse(std::uint32_t program, std::int64_t until_ns) override;
+  std::vector<std::uint32_t> TakeWoken() override;
 
  private:
   struct Program {
     std::unique_ptr<ProcessProgram> running;
     std::uint32_t restarts = 0;
     std::uint32_t connections = 0;  // before the last restart
+    std::int64_t refused_until_ns = 0;
+    std::int64_t started_ns = 0;
   };
 
+  bool are_linked() const override;
+  bool SettleOthers(const ProcessProgram* self) override;
+  bool DoOthersNeedTurns(const ProcessProgram* self) const override;
+
+  void SetTime(std::int64_t now_ns);
+  std::string CommandOf(ProgramRole role) const;
+  // The probe without --ready.
+  ProgramAction AwaitPorts();
+  absl::Status AddServices(std::uint32_t number, SupervisedProcess::Environment& environment);
   absl::Status Start(std::uint32_t number, const std::string& command);
 
   const ProgramCommands& commands_;
   const ProgramsConfig& config_;
   const RunClock run_clock_{config_.epoch_ms};
   const std::string directory_;
+  const std::int64_t horizon_ns_;
+  std::vector<ServicePort> ports_;
   std::map<std::uint32_t, Program> programs_;
   std::int64_t now_ns_ = 0;
+  bool are_all_settled_ = false;
 };
 
 }  // namespace quorate::sim

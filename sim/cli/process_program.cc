@@ -25,10 +25,13 @@ constexpr int kTimeoutsForTimers = 6;
 
 }  // namespace
 
-ProcessProgram::ProcessProgram(const ProgramCommands& commands, ProcessSockets sockets,
+ProcessProgram::ProcessProgram(const ProgramCommands& commands, ProcessPeers& peers,
+                               ProgramRole role, ProcessSockets sockets,
                                std::unique_ptr<ProcessClock> clock,
                                std::unique_ptr<SupervisedProcess> process)
     : commands_(commands),
+      peers_(peers),
+      role_(role),
       sockets_(std::move(sockets)),
       first_connection_(sockets_.next_connection()),
       clock_(std::move(clock)),
@@ -44,7 +47,7 @@ ProgramClock ProcessProgram::clock() const {
 void ProcessProgram::BeginTurn(std::int64_t now_ns) {
   now_ns_ = now_ns;
   is_settled_ = false;
-  if (commands_.is_paced && !pace_) StartPacing();
+  if ((commands_.is_paced || never_settles_) && !pace_) StartPacing();
   if (pace_) {
     const Clock::time_point before = Clock::now();
     const Clock::time_point due =
@@ -55,25 +58,30 @@ void ProcessProgram::BeginTurn(std::int64_t now_ns) {
     if (!is_stopped_ && !sockets_.is_busy()) time_without_step_ += kPaceTick;
   }
   if (clock_) clock_->SetTime(now_ns);
-  if (std::exchange(is_stopped_, false)) tree_.SignalAll(SIGCONT);
 }
 
 void ProcessProgram::Freeze() {
-  if (pace_ && !std::exchange(is_stopped_, true)) tree_.SignalAll(SIGSTOP);
+  if ((pace_ || peers_.are_linked()) && !std::exchange(is_stopped_, true)) tree_.SignalAll(SIGSTOP);
 }
 
 void ProcessProgram::FollowClock(std::int64_t now_ns) {
   if (!clock_) return;
   clock_->SetTime(now_ns);
-  if (clock_->has_due_timer()) clock_->Fire(tree_.TakeLook());
+  if (has_exited_ && clock_->has_due_timer()) clock_->Fire(tree_.TakeLook());
 }
 
 void ProcessProgram::Deliver(const ProgramInput& input) {
-  sockets_.Deliver(input);
+  if (input.terminates) {
+    tree_.SignalAll(SIGTERM);
+  } else {
+    sockets_.Deliver(input);
+  }
   is_settled_ = false;
 }
 
 absl::StatusOr<ProgramAction> ProcessProgram::Next() {
+  // Only now, so that it finds its replies before it finds that its timeouts have passed.
+  if (std::exchange(is_stopped_, false)) tree_.SignalAll(SIGCONT);
   const Clock::time_point begun = Clock::now();
   last_active_ = begun;
   poll_interval_ = kFirstPollInterval;
@@ -83,9 +91,10 @@ absl::StatusOr<ProgramAction> ProcessProgram::Next() {
     action = pace_ ? TryPaced() : TryNext(Clock::now() - begun);
   }
   const auto* const step = std::get_if<ProgramStep>(&*action);
-  time_without_step_ = step != nullptr || sockets_.is_busy()
+  time_without_step_ = step != nullptr || sockets_.is_busy() || peers_.are_linked() || lingers_
                            ? Clock::duration()
                            : time_without_step_ + (Clock::now() - begun);
+  if (step == nullptr) timer_when_woken_ns_.reset();
   // As the shell reports a command that is not executable, or not found.
   if (step != nullptr && (step->exit_code == 126 || step->exit_code == 127) &&
       next_connection() == 0)
@@ -105,13 +114,38 @@ std::optional<ProgramAction> ProcessProgram::TryPaced() {
 
 std::optional<ProgramAction> ProcessProgram::TryNext(Clock::duration waited) {
   if (!is_settled_) is_settled_ = Settle(waited);
-  if (!is_settled_) return std::nullopt;
-  if (has_real_clock_ && sockets_.has_etcd()) {
-    StartPacing();
-    return std::nullopt;
-  }
+  if (NeedsPacing()) StartPacing();
+  if (!is_settled_ || pace_) return std::nullopt;
   if (std::optional<ProgramAction> step = TakeStep()) return step;
   return TryWait(waited);
+}
+
+bool ProcessProgram::NeedsPacing() const {
+  const bool has_peers = lingers_ ? sockets_.count() > 0 : peers_.are_linked();
+  return has_real_clock_ &&
+         (has_peers || sockets_.has_fault() || (is_settled_ && sockets_.has_etcd()));
+}
+
+bool ProcessProgram::MayWaitWithoutTimer() const {
+  return sockets_.has_etcd() || sockets_.has_fault() || peers_.are_linked() || lingers_;
+}
+
+bool ProcessProgram::SettleOutOfTurn() {
+  if (pace_ || never_settles_ || is_stopped_ || has_exited_) return false;
+  const Clock::time_point begun = Clock::now();
+  const std::int64_t cpu_before_ns = cpu_ns_;
+  for (Clock::duration interval = kFirstPollInterval; !never_settles_;
+       interval = std::min<Clock::duration>(interval * 2, kMaxPollInterval)) {
+    const ProcessTree::Look look = tree_.TakeLook();
+    cpu_ns_ = look.cpu_ns;
+    if (!Poll(look.is_idle ? Clock::duration() : interval) && look.is_idle) break;
+    never_settles_ = Clock::now() - begun > std::chrono::milliseconds(commands_.timeout_s * 500) ||
+                     sockets_.Flood().has_value();
+  }
+  if (cpu_ns_ == cpu_before_ns && !never_settles_) return false;
+  if (clock_) timer_when_woken_ns_ = clock_->timers().first_set_now_ns;
+  is_woken_ = true;
+  return true;
 }
 
 bool ProcessProgram::Settle(Clock::duration waited) {
@@ -124,10 +158,11 @@ bool ProcessProgram::Settle(Clock::duration waited) {
   const ProcessTree::Look look = tree_.TakeLook();
   if (std::exchange(cpu_ns_, look.cpu_ns) != look.cpu_ns) last_active_ = Clock::now();
   has_real_clock_ = !clock_ || look.has_real_clock || (has_real_clock_ && !look.is_idle);
-  if (look.is_idle) return !Poll({}) && !(clock_ && clock_->Fire(look));
+  if (look.is_idle)
+    return !Poll({}) && !peers_.SettleOthers(this) && !(clock_ && clock_->Fire(look));
   if (has_real_clock_ && has_work && waited > kMaxSettlingOnRealClock) return true;
   const bool has_timer = clock_ && clock_->timers().first_ns;
-  if (!has_real_clock_ && (has_work || has_timer) &&
+  if (!has_real_clock_ && (has_work || has_timer || lingers_) &&
       waited > std::chrono::milliseconds(commands_.timeout_s * 500))
     StartPacing();
   if (has_work) Poll(poll_interval_);
@@ -144,13 +179,20 @@ std::optional<ProgramAction> ProcessProgram::TakeStep() {
   if (!step && exit_code_ && !sockets_.is_busy()) {
     step = Summary();
     step->exit_code = *exit_code_;
-    has_exited_ = true;
+    // One thread is the supervisor's.
+    lingers_ =
+        role_ == ProgramRole::kSetup && exit_code_ == 0 && tree_.TakeLook().threads.size() > 1;
+    step->lingers = lingers_;
+    has_exited_ = !lingers_;
+    is_settled_ = false;
+    if (lingers_) exit_code_.reset();
   }
   if (!step) return std::nullopt;
   step->clock = clock();
   if (clock_) clock_->OnCommand(step->arguments);
-  const std::optional<std::int64_t> timer_ns =
+  std::optional<std::int64_t> timer_ns =
       clock() == ProgramClock::kSimulated ? clock_->timers().first_set_now_ns : std::nullopt;
+  if (!timer_ns) timer_ns = timer_when_woken_ns_;
   if (timer_ns && !step->arguments.empty())
     step->timeout_ns = std::max<std::int64_t>(*timer_ns - now_ns_, 1);
   return *std::move(step);
@@ -159,7 +201,9 @@ std::optional<ProgramAction> ProcessProgram::TakeStep() {
 std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
   const ProcessClock::Timers timers =
       clock_ && !exit_code_ ? clock_->timers() : ProcessClock::Timers();
-  if (sockets_.is_busy()) return ProgramWait{timers.first_ns};
+  if (sockets_.is_busy() || (lingers_ && has_real_clock_) ||
+      (peers_.are_linked() && peers_.DoOthersNeedTurns(this)))
+    return ProgramWait{timers.first_ns};
   // What the simulator does not control gets the time that it would have.
   const bool has_other_peers = clock_ && clock_->has_other_peers();
   const std::chrono::nanoseconds distance(timers.first_ns.value_or(INT64_MAX) - now_ns_);
@@ -168,7 +212,7 @@ std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
       waited < distance &&
       (has_real_clock_ ||
        clock_->AwaitsOutsider(std::chrono::milliseconds(commands_.timeout_s * 400)));
-  if (!awaits_real_time && (timers.first_ns || sockets_.has_etcd()))
+  if (!awaits_real_time && (timers.first_ns || MayWaitWithoutTimer()))
     return ProgramWait{timers.first_ns};
   has_really_slept_ |= quiet >= kMaxPollInterval && (has_real_clock_ || !has_other_peers);
   Poll(std::min<Clock::duration>(distance, kMaxPollInterval));
@@ -194,13 +238,14 @@ absl::Status ProcessProgram::CheckLimits(Clock::duration waited) const {
           (waited < timeout ? timeout * kTimeoutsForTimers : timeout).count(), " s of real time; ",
           next_connection() == first_connection_
               ? "it has not connected to QUORATE_URL or QUORATE_ETCD"
-              : "close its connections at the end, or raise --program-timeout",
+              : "close its connections at the end, raise --program-timeout, or start a daemon with "
+                "--service",
           OutputHint()));
 }
 
 bool ProcessProgram::Poll(Clock::duration timeout) {
   std::vector<pollfd> polled = {{has_output_ ? process_->output_fd() : -1, POLLIN, 0},
-                                {exit_code_ ? -1 : process_->exit_fd(), POLLIN, 0}};
+                                {exit_code_ || lingers_ ? -1 : process_->exit_fd(), POLLIN, 0}};
   sockets_.AddPolled(polled);
   const timespec span{0, std::chrono::nanoseconds(timeout).count()};
   if (ppoll(polled.data(), polled.size(), &span, nullptr) <= 0) return false;

@@ -5,6 +5,8 @@
 //   Real: the turn ends with a command in flight. Without one, the simulator waits in real time.
 //   Paced: the turn ends at once, and the next one waits until real time has caught up. A program is paced on request, or if
 //   it uses etcd with a real clock, or if it never stops computing.
+//   So is one with a real clock that has peers, or meets a refusal or silence.
+//   Programs that can reach each other settle together, and one that another has woken gets the next turn.
 // Limits: `timeout_s` of real time for a step; output, of which the end is kept.
 #pragma once
 #include <chrono>
@@ -12,17 +14,32 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "sim/cli/process_clock.h"
 #include "sim/cli/process_sockets.h"
 
 namespace quorate::sim {
 
+class ProcessProgram;
+
+// The other programs of a run.
+class ProcessPeers {
+ public:
+  virtual ~ProcessPeers() = default;
+  // Whether the run has a server, through which programs can wake each other.
+  virtual bool are_linked() const = 0;
+  // Waits until each of them is blocked. Returns whether any has run.
+  virtual bool SettleOthers(const ProcessProgram* self) = 0;
+  virtual bool DoOthersNeedTurns(const ProcessProgram* self) const = 0;
+};
+
 class ProcessProgram {
  public:
-  // `clock` nullptr: it runs without the library. `commands` must outlive it.
-  ProcessProgram(const ProgramCommands& commands, ProcessSockets sockets,
-                 std::unique_ptr<ProcessClock> clock, std::unique_ptr<SupervisedProcess> process);
+  // `clock` nullptr: it runs without the library. The references must outlive it.
+  ProcessProgram(const ProgramCommands& commands, ProcessPeers& peers, ProgramRole role,
+                 ProcessSockets sockets, std::unique_ptr<ProcessClock> clock,
+                 std::unique_ptr<SupervisedProcess> process);
 
   // As those of ProgramHost.
   void BeginTurn(std::int64_t now_ns);
@@ -31,7 +48,15 @@ class ProcessProgram {
   void Freeze();
   ProgramStep Summary();
 
-  // For what it has left running after its exit.
+  // In another program's turn: waits until it is blocked, and fires none of its timers. Returns whether it has run.
+  bool SettleOutOfTurn();
+  bool TakeWoken() { return std::exchange(is_woken_, false); }
+  // At the end of its turn.
+  bool has_settled_peers() const { return clock() == ProgramClock::kSimulated && !exit_code_; }
+  bool needs_turn() const { return is_woken_ || (pace_ && !has_exited_); }
+  ProcessSockets& sockets() { return sockets_; }
+
+  // Outside its turns. Timers fire only in what it has left running after its exit.
   void FollowClock(std::int64_t now_ns);
   bool has_exited() const { return has_exited_; }
   std::uint32_t next_connection() const { return sockets_.next_connection(); }
@@ -53,6 +78,9 @@ class ProcessProgram {
   absl::Status CheckLimits(Clock::duration waited) const;
   void StartPacing() { pace_ = {Clock::now(), now_ns_}; }
   ProgramClock clock() const;
+  bool NeedsPacing() const;
+  // Something other than its timers and the replies to its Redis commands may wake it, or nothing ever.
+  bool MayWaitWithoutTimer() const;
 
   // Returns whether anything has happened.
   bool Poll(Clock::duration timeout);
@@ -60,6 +88,8 @@ class ProcessProgram {
   std::string OutputHint() const;
 
   const ProgramCommands& commands_;
+  ProcessPeers& peers_;
+  const ProgramRole role_;
   ProcessSockets sockets_;
   const std::uint32_t first_connection_;
   const std::unique_ptr<ProcessClock> clock_;
@@ -77,11 +107,15 @@ class ProcessProgram {
   Clock::duration time_without_step_ = {};  // in earlier turns
   std::optional<Pace> pace_;
   bool is_stopped_ = false;
+  bool is_woken_ = false;
+  bool never_settles_ = false;
+  std::optional<std::int64_t> timer_when_woken_ns_;  // the first that it set then
 
   std::string output_;
   std::size_t output_bytes_ = 0;
   bool has_output_ = true;
   std::optional<int> exit_code_;
+  bool lingers_ = false;     // then its exit is forgotten
   bool has_exited_ = false;  // and the simulator knows
 };
 

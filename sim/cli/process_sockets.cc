@@ -6,12 +6,28 @@
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
+namespace {
+
+// A listener keeps its port during a pause only if it has asked for that port by number.
+absl::StatusOr<Fd> ListenOnFixedPort() {
+  constexpr int kMaxAttempts = 100;
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<Fd> made = Listen({"127.0.0.1", 0});
+    if (!made.ok()) return made;
+    const std::uint16_t port = PortOf(*made);
+    PauseListening(*made);
+    made = Listen({"127.0.0.1", port});
+    if (made.ok() || attempt == kMaxAttempts) return made;
+  }
+}
+
+}  // namespace
 
 absl::StatusOr<ProcessSockets> ProcessSockets::Open(std::uint32_t first_connection) {
   ProcessSockets sockets;
   sockets.next_connection_ = first_connection;
   for (Fd& listener : sockets.listeners_) {
-    absl::StatusOr<Fd> made = Listen({"127.0.0.1", 0});
+    absl::StatusOr<Fd> made = ListenOnFixedPort();
     if (!made.ok()) return made.status();
     listener = *std::move(made);
   }
@@ -20,7 +36,7 @@ absl::StatusOr<ProcessSockets> ProcessSockets::Open(std::uint32_t first_connecti
 
 void ProcessSockets::Connection::Parse() {
   constexpr RespLimits kLimits{std::size_t{1} << 21, kMaxProgramBufferMiB << 20};
-  if (is_reset) {
+  if (is_reset || is_silent) {
     request.clear();
     arrived.clear();
     return;
@@ -65,7 +81,8 @@ void ProcessSockets::AddPolled(std::vector<pollfd>& polled) const {
     polled.push_back(
         {events == 0 ? -1 : connection.stream.fd().get(), static_cast<short>(events), 0});
   }
-  for (const Fd& listener : listeners_) polled.push_back({listener.get(), POLLIN, 0});
+  for (const Fd& listener : listeners_)
+    polled.push_back({refuses_ ? -1 : listener.get(), POLLIN, 0});
 }
 
 bool ProcessSockets::OnPolled(std::span<const pollfd> polled) {
@@ -129,9 +146,24 @@ void ProcessSockets::Deliver(const ProgramInput& input) {
   Connection& connection = found->second;
   connection.stream.out().append(input.bytes);
   connection.is_busy = false;
+  connection.is_silent |= input.silences;
   connection.is_reset |= input.resets;
   connection.Flush();
   connection.Parse();
+}
+
+void ProcessSockets::Refuse() {
+  refuses_ = true;
+  std::ranges::for_each(listeners_, PauseListening);
+}
+
+void ProcessSockets::EndRefusal() {
+  refuses_ = refuses_ && !std::ranges::all_of(listeners_, ResumeListening);
+}
+
+bool ProcessSockets::has_fault() const {
+  return refuses_ ||
+         std::ranges::any_of(connections_, [](const auto& one) { return one.second.is_silent; });
 }
 
 std::optional<std::string> ProcessSockets::Flood() const {

@@ -40,6 +40,10 @@ class ProcessSockets {
   enum class Closes : std::uint8_t { kAtOnce, kAfterReply };
   std::optional<ProgramStep> TakeStep(Closes closes);
   void Deliver(const ProgramInput& input);
+  void Refuse();
+  void EndRefusal();
+  // It refuses connections, or one is silent.
+  bool has_fault() const;
   // The message continues "floods the simulator: "; nullopt: it does not.
   std::optional<std::string> Flood() const;
 
@@ -64,9 +68,11 @@ class ProcessSockets {
     bool has_ended = false;  // the program sends no more
     bool is_broken = false;  // it reads no more
     bool is_reset = false;
+    bool is_silent = false;
   };
 
   std::array<Fd, 2> listeners_;
+  bool refuses_ = false;
   std::map<std::uint32_t, Connection> connections_;
   std::uint32_t next_connection_ = 0;
   std::uint32_t current_ = 0;  // of the last command

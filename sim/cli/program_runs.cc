@@ -124,6 +124,11 @@ absl::Status AttachPrograms(const ProgramCommands& commands, Scenario& scenario)
     if (commands.clients != 0 && commands.clients != recorded)
       return absl::InvalidArgumentError(
           Cat("--clients: ", scenario.file, " was recorded with ", recorded));
+    const std::uint32_t services = scenario.script->programs.services;
+    if (commands.service.empty() != (services == 0) ||
+        (commands.services != 0 && commands.services != services))
+      return absl::InvalidArgumentError(
+          Cat("--services: ", scenario.file, " was recorded with ", services));
   }
   scenario.programs = commands;
   // Shards of different programs are of different suites.
@@ -141,6 +146,9 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
     if (!value.empty()) options.insert(options.end(), {name, value});
   };
   add("--setup", commands.setup);
+  add("--service", commands.service);
+  add("--services", commands.services == 0 ? "" : Cat(commands.services));
+  add("--ready", commands.ready);
   add("--client", commands.client);
   add("--clients", commands.clients == 0 ? "" : Cat(commands.clients));
   add("--check", commands.check);
@@ -148,6 +156,8 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
       commands.timeout_s == ProgramCommands().timeout_s ? "" : Cat(commands.timeout_s));
   add("--date", commands.date_ms ? RenderProgramDate(*commands.date_ms) : "");
   if (commands.kills) options.emplace_back("--kill");
+  if (commands.refuses) options.emplace_back("--refuse");
+  if (commands.silences) options.emplace_back("--silence");
   if (commands.is_concurrent) options.emplace_back("--concurrent");
   if (commands.is_paced) options.emplace_back("--real-time");
   if (commands.has_real_clock) options.emplace_back("--no-preload");
@@ -157,7 +167,7 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
 RunResult RunWithPrograms(const Scenario& scenario, const RunConfig& config, std::uint64_t seed,
                           const RunSettings& settings) {
   const RunConfig dated = Dated(config, scenario.programs);
-  ProcessHost host(scenario.programs, dated.programs);
+  ProcessHost host(scenario.programs, dated);
   RunSettings with_host = settings;
   with_host.programs = &host;
   return RunOnce(scenario, dated, seed, with_host);
@@ -183,6 +193,24 @@ RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed) {
     record.how = std::string(error.message());
   }
   return record;
+}
+
+std::string RerunWithoutFaults(const Scenario& scenario, const std::string& recording) {
+  const absl::StatusOr<Scenario> recorded = ParseScenario(recording, "recording");
+  if (!recorded.ok())
+    return Cat("was not run without faults: ", std::string(recorded.status().message()));
+  RunConfig config = Draw(*recorded, 0);
+  Script& script = config.script.value();
+  std::erase_if(config.schedule, [](const ScheduleEntry& entry) {
+    return !std::holds_alternative<OperationAction>(entry.action);
+  });
+  script.frames.clear();
+  script.node_deviations.clear();
+  script.programs.faults.clear();
+  const RunResult result = RunWithPrograms(scenario, config, 0, {});
+  if (result.verdict == Verdict::kPass) return "passes without faults";
+  const std::string what = result.violation ? result.violation->what : result.excuse;
+  return Cat("fails without any fault too: ", Printable(what.substr(0, what.find('\n'))));
 }
 
 bool MustRepeat(const ProgramCommands& commands, const RunRecord& record) {

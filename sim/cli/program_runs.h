@@ -40,6 +40,8 @@ RunResult RunWithPrograms(const Scenario& scenario, const RunConfig& config, std
                           const RunSettings& settings);
 // In a worker. If the run finishes, `how` is its recording. A program that exceeds a limit ends it as out of time.
 RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed);
+// In a worker. Runs the programs as in the recording of their failure, but without any fault, and describes the outcome.
+std::string RerunWithoutFaults(const Scenario& scenario, const std::string& recording);
 // Whether the run was in lockstep, so that its seed has to give the same run again.
 bool MustRepeat(const ProgramCommands& commands, const RunRecord& record);
 // Of two runs with one seed; nullopt: they are equal, but for values that may be random and the timers of runtimes.

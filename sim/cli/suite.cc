@@ -150,6 +150,7 @@ class Suite {
     const absl::Status early = WriteReports(args_, summary_, first_seed_);
     if (!early.ok()) return Refuse(std::string(early.message()));
     TellResult();
+    if (has_programs() && !args_.quiet) TellRerunsWithoutFaults();
     status = explorer_ ? corpus.Save(explorer_->Corpus(Corpus::kMaxRuns)) : absl::OkStatus();
     status.Update(LeaveArtifacts());
     std::fflush(stdout);
@@ -161,7 +162,7 @@ class Suite {
   }
 
  private:
-  bool has_programs() const { return !args_.programs.client.empty(); }
+  bool has_programs() const { return args_.programs.has_programs(); }
 
   void SetPrograms(const ProgramCommands& programs) {
     for (Scenario& scenario : scenarios_) scenario.programs = programs;
@@ -222,6 +223,39 @@ class Suite {
       TellTheRun();
     std::fputs(RenderSuite(summary_, first_seed_, args_).c_str(), stdout);
     std::fflush(stdout);
+  }
+
+  // One run for each kind of a program's failure.
+  void TellRerunsWithoutFaults() const {
+    std::vector<std::string> kinds;
+    for (const Finding& finding : summary_.findings()) {
+      const std::string kind = FingerprintOf(finding);
+      if (IsOfProgram(finding.checker) && recordings_.Find(kind) != nullptr &&
+          std::ranges::count(kinds, kind) == 0)
+        kinds.push_back(kind);
+    }
+    if (kinds.empty() || Interrupted()) return;
+    PoolWork work;
+    work.run = [&](const Task& task) {
+      const SimplestFailures::Recorded& failure = *recordings_.Find(kinds[task.number]);
+      return RunRecord{.how = RerunWithoutFaults(scenarios_[failure.file], failure.scenario)};
+    };
+    work.deliver = [&](const RunRecord& record) {
+      const std::string& kind = kinds[record.number];
+      std::puts(Cat(kind, ": seed ", recordings_.Find(kind)->seed,
+                    record.end == RunEnd::kFinished ? " " : " did not finish without faults: ",
+                    record.how)
+                    .c_str());
+      std::fflush(stdout);
+      return Continue::kYes;
+    };
+    work.progress = [](std::uint64_t) {};
+    RunAll({kinds.size(),
+            [](std::uint64_t place) {
+              return Task{place, 0, 0};
+            }},
+           Limits(), work)
+        .IgnoreError();
   }
 
   // What belongs to failures, and the first of each kind made small.
@@ -499,7 +533,7 @@ std::uint64_t Cores() {
 ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
   std::optional<ProgramSandbox> sandbox;
   ProgramCommands programs = args.programs;
-  if (!programs.client.empty()) {
+  if (programs.has_programs()) {
     programs.directory = sandbox.emplace().directory();
     if (programs.directory.empty())
       return Refuse("cannot create a temporary directory; set TMPDIR");

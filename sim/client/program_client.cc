@@ -13,8 +13,58 @@ namespace {
 
 // A program that sleeps between its polls sets its own pace, but not for ever.
 constexpr std::uint64_t kMaxSelfPacedPolls = 1'000;
+constexpr Duration kDefaultDeadline = Seconds(2 * 3'600);
+constexpr Duration kDefaultDeadlineWithServices = Seconds(600);
+constexpr Duration kShutdownTime = Seconds(30);
+constexpr int kExitCodeOfSigterm = 143;
 
 }  // namespace
+
+void ProgramClient::StartAt(std::int64_t at) {
+  has_exited_ = false;
+  state_.SetTimer(ProgramTimer::kStart, at, 0, 0);
+}
+
+void ProgramClient::Terminate() {
+  if (!state_.is_running || kill_at_ns_) return;
+  state_.Trace("gets SIGTERM");
+  kill_at_ns_ = state_.shared.now() + (state_.lingers ? 0 : kShutdownTime.ns);
+  state_.SetTimer(ProgramTimer::kDeadline, *kill_at_ns_, 0, 0);
+  state_.inbox.push_back({.terminates = true});
+  CatchUp();
+}
+
+bool ProgramClient::CheckDeadlines() {
+  const std::int64_t now = state_.shared.now();
+  if (!state_.is_running) return false;
+  if (kill_at_ns_ && now >= *kill_at_ns_) {
+    if (!state_.lingers)
+      state_.context.warnings.emplace("a service still ran 30 s after SIGTERM, and was killed");
+    RecordEnd(ProgramStep::Kind::kRunning);
+    AbandonLinks("killed");
+    has_exited_ = true;
+    return true;
+  }
+  if (state_.is_server()) return false;
+  const ProgramsConfig& config = state_.config.programs;
+  const Duration usual = config.services > 0 ? kDefaultDeadlineWithServices : kDefaultDeadline;
+  const std::int64_t limit_ns = config.deadline_ns > 0 ? config.deadline_ns : usual.ns;
+  std::int64_t due = limit_ns + std::max({state_.config.time.horizon_ns, started_ns_,
+                                          state_.context.faults_end_ns});
+  std::string what =
+      Cat("does not end: it still runs ", limit_ns / Seconds(1).ns,
+          " simulated seconds after the faults (programs.deadline)",
+          state_.last_request.empty() ? "" : "; its last command was ", state_.last_request,
+          config.services > 0 ? "" : "; if it is a daemon, start it with --service");
+  for (const auto& [number, silent] : state_.silent) {
+    due = std::min(due, std::max(last_step_ns_, state_.paused_until_ns) + silent.limit_ns);
+    what = Cat("waits for ever: its connection fell silent at ", silent.what,
+               ", and no timeout has closed it");
+  }
+  if (now < due) state_.SetTimer(ProgramTimer::kDeadline, due, 0, 0);
+  if (now >= due) state_.FailLiveness(what);
+  return now >= due;
+}
 
 bool ProgramClient::OnEvent(const Event& event) {
   bool has_acted = false;
@@ -42,9 +92,13 @@ void ProgramClient::NoticeResets() {
 
 bool ProgramClient::OnOwnTimer(ProgramTimer timer, std::uint32_t token) {
   const std::int64_t now = state_.shared.now();
+  if (timer == ProgramTimer::kDeadline) return CheckDeadlines();
   if (timer == ProgramTimer::kStart) {
     if (state_.is_idle) state_.Trace("starts again");
-    is_running_ = true;
+    state_.is_running = true;
+    started_ns_ = now;
+    state_.FaultAt(ProgramFault::kStart);
+    CheckDeadlines();
   } else if (timer == ProgramTimer::kResume) {
     if (!state_.is_paused || now < state_.paused_until_ns) return false;
   } else {
@@ -67,6 +121,8 @@ void ProgramClient::CatchUp() {
     AbandonLinks("killed");
     state_.Trace(Cat("is killed, and is down for ", *after_ns / Milliseconds(1).ns, " ms"));
     state_.is_idle = true;
+    state_.context.faults_end_ns =
+        std::max(state_.context.faults_end_ns, state_.shared.now() + *after_ns);
     StartAt(state_.shared.now() + *after_ns);
   }
   std::erase_if(links_, [](const auto& one) { return one.second->is_over(); });
@@ -76,8 +132,9 @@ bool ProgramClient::TakeTurn(bool has_slept) {
   ProgramContext& context = state_.context;
   if (std::exchange(state_.is_paused, false)) state_.Trace("resumes");
   context.host.BeginTurn(state_.number, state_.shared.now());
+  context.has_host_acted = true;
   bool has_stepped = false;
-  while (is_running_ && !state_.is_paused && !state_.restart_after_ns && context.error.ok() &&
+  while (state_.is_running && !state_.is_paused && !state_.restart_after_ns && context.error.ok() &&
          !state_.shared.verdicts.found()) {
     for (; !state_.inbox.empty(); state_.inbox.pop_front(), ++inputs_)
       context.host.Deliver(state_.number, state_.inbox.front());
@@ -88,7 +145,8 @@ bool ProgramClient::TakeTurn(bool has_slept) {
       Wait(*wait);
       break;
     } else {
-      if (has_slept && state_.replies_since_change < kMaxSelfPacedPolls) state_.backoff.Clear();
+      if (has_slept && (state_.is_server() || state_.replies_since_change < kMaxSelfPacedPolls))
+        state_.backoff.Clear();
       has_stepped = true;
       TakeStep(std::get<ProgramStep>(*std::move(action)));
     }
@@ -99,11 +157,12 @@ bool ProgramClient::TakeTurn(bool has_slept) {
 void ProgramClient::TakeStep(ProgramStep step) {
   using enum ProgramStep::Kind;
   state_.is_idle = false;
-  step.at_ns = state_.shared.now();
+  step.at_ns = last_step_ns_ = state_.shared.now();
   step.after = inputs_;
   step.overlaps = step.kind == kCommand && IsBusy();
   auto link = links_.find(step.connection);
-  step.gives_up = step.kind == kClose && link != links_.end() && link->second->is_busy();
+  step.gives_up = step.kind == kClose && (state_.silent.erase(step.connection) > 0 ||
+                                          (link != links_.end() && link->second->is_busy()));
   if (step.kind == kExit && !state_.context.is_replay) step.etcd_digest = state_.etcd_digest;
   const RecordedAs place = state_.Record(step);
   if (step.kind == kExit) return Exit(step);
@@ -113,6 +172,9 @@ void ProgramClient::TakeStep(ProgramStep step) {
     return;
   }
   if (!state_.Admit(step)) return;
+  if (state_.lingers)
+    state_.context.warnings.emplace(
+        "a server that the setup has started meets no faults of clients; start it with --service");
   if (link == links_.end() && step.kind == kCommand)
     link =
         links_.emplace(step.connection, std::make_unique<RedisLink>(state_, step.connection)).first;
@@ -123,21 +185,23 @@ void ProgramClient::TakeStep(ProgramStep step) {
 }
 
 void ProgramClient::Wait(ProgramWait wait) {
-  constexpr std::int64_t kGrainNs = 1'000;
   const bool is_busy = IsBusy();
   state_.is_idle = !is_busy;
   ++wake_token_;
-  if (state_.shared.now() > state_.latest_ns()) {
-    return state_.Stop(absl::DeadlineExceededError(
-        "does not end: it still waits two simulated hours after time.horizon"));
-  }
-  std::int64_t at = wait.until_ns.value_or(INT64_MAX);
-  if (wait.until_ns && !state_.context.is_replay) {
-    if (!is_busy) at = state_.EndOfSleep(at);
-    // No two programs wake at once, so their order does not depend on timers that a replay lacks.
-    at += kGrainNs - at % kGrainNs + state_.number + 1;
-  }
-  state_.SetTimer(ProgramTimer::kWake, std::min(at, state_.latest_ns() + 1), 0, wake_token_);
+  if (!wait.until_ns) return;
+  WakeAt(is_busy || state_.context.is_replay ? *wait.until_ns : state_.EndOfSleep(*wait.until_ns));
+}
+
+void ProgramClient::Wake() {
+  if (state_.is_running) WakeAt(state_.shared.now());
+}
+
+void ProgramClient::WakeAt(std::int64_t at) {
+  constexpr std::int64_t kGrainNs = 1'000;
+  at = std::max(at, state_.shared.now());
+  // No two programs wake at once, so their order does not depend on timers that a replay lacks.
+  if (!state_.context.is_replay) at += kGrainNs - at % kGrainNs + state_.number + 1;
+  state_.SetTimer(ProgramTimer::kWake, at, 0, ++wake_token_);
 }
 
 void ProgramClient::Exit(const ProgramStep& step) {
@@ -146,24 +210,36 @@ void ProgramClient::Exit(const ProgramStep& step) {
         absl::FailedPreconditionError("gets other replies from etcd than were recorded; run the "
                                       "programs again with quorate-sim test"));
   }
-  AbandonLinks("connection closed");
+  state_.lingers = step.lingers;
+  if (!step.lingers) AbandonLinks("connection closed");
   has_exited_ = true;
   has_really_slept_ |= step.has_really_slept;
   state_.shared.trace.FoldAll(state_.number, step.exit_code);
   const bool has_sent = state_.faults.commands() > 0;
+  if (kill_at_ns_ && step.exit_code == kExitCodeOfSigterm) return;
   if (has_sent || step.exit_code != 0) state_.Trace(Cat("exits with code ", step.exit_code));
-  if (step.exit_code == 0) return;
+  const bool is_early = state_.role() == ProgramRole::kService && !kill_at_ns_;
+  if (step.exit_code == 0 && !is_early) return;
   const std::string headline = HeadlineOf(step.output);
-  state_.Fail(Cat("exited with code ", step.exit_code, has_sent ? "" : " before its first command",
-                  headline.empty() ? "" : ": ", headline, "\n", step.output));
+  if (kill_at_ns_) {
+    state_.context.warnings.insert(
+        Cat("a service exited with code ", step.exit_code, " after SIGTERM"));
+    return;
+  }
+  // A driver of services need not send any.
+  const bool is_plain = has_sent || state_.config.programs.services > 0;
+  state_.Fail(Cat(is_early ? "exited by itself" : "exited", " with code ", step.exit_code,
+                  is_plain ? "" : " before its first command", headline.empty() ? "" : ": ",
+                  headline, "\n", step.output));
 }
 
 void ProgramClient::RecordIfRunning() {
-  if (is_running_) RecordEnd(ProgramStep::Kind::kRunning);
+  if (state_.is_running) RecordEnd(ProgramStep::Kind::kRunning);
 }
 
 void ProgramClient::RecordEnd(ProgramStep::Kind kind) {
-  ProgramStep step = state_.context.host.Kill(state_.number);
+  ProgramStep step = state_.context.host.Kill(state_.number, state_.shared.now());
+  state_.context.has_host_acted = true;
   step.kind = kind;
   step.after = inputs_;
   has_really_slept_ |= step.has_really_slept;
@@ -171,11 +247,12 @@ void ProgramClient::RecordEnd(ProgramStep::Kind kind) {
 }
 
 void ProgramClient::AbandonLinks(const char* why) {
-  is_running_ = false;
+  state_.is_running = false;
   ++wake_token_;
   state_.is_paused = false;
   state_.paused_until_ns = 0;
   state_.inbox.clear();
+  state_.silent.clear();
   for (const auto& [number, link] : links_) link->Abandon(why);
 }
 

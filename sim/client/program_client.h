@@ -1,7 +1,7 @@
 // sim/client/program_client.h — one program as a client of the simulated cluster.
 //
-// Model: the program gets a turn when it starts, when an input arrives, when a pause ends, and when one of its own timers is
-//   due. Its steps go to its connections (program_redis.h, program_etcd.h).
+// Model: the program gets a turn when it starts, when an input arrives, when a pause ends, when one of its own timers is
+//   due, and when another program has woken it. Its steps go to its connections (program_redis.h, program_etcd.h).
 // Invariants: a timer of the program that leads to no step leaves no trace, so a replay need not know of it.
 // Units: virtual nanoseconds.
 #pragma once
@@ -17,16 +17,21 @@ class ProgramClient {
  public:
   ProgramClient(ProgramContext& context, std::uint32_t number) : state_(context, number) {}
 
-  void StartAt(std::int64_t at) { state_.SetTimer(ProgramTimer::kStart, at, 0, 0); }
+  void StartAt(std::int64_t at);
   // false: the event was overtaken.
   bool OnEvent(const Event& event);
   // Ends its commands on the connections that a node has reset.
   void NoticeResets();
+  // Another program has woken it.
+  void Wake();
+  // If it runs, it gets SIGTERM, and is killed unless it exits in time.
+  void Terminate();
   // The run is over.
   void RecordIfRunning();
 
   // It has exited, and none of its commands is still on its way.
-  bool has_ended() const { return has_exited_ && links_.empty(); }
+  bool has_ended() const { return has_exited_ && (links_.empty() || state_.lingers); }
+  bool is_running() const { return state_.is_running; }
   bool has_really_slept() const { return has_really_slept_; }
 
  private:
@@ -37,6 +42,9 @@ class ProgramClient {
   bool TakeTurn(bool has_slept);
   void TakeStep(ProgramStep step);
   void Wait(ProgramWait wait);
+  void WakeAt(std::int64_t at);
+  // Returns whether the program has missed one.
+  bool CheckDeadlines();
   void Exit(const ProgramStep& step);
   void RecordEnd(ProgramStep::Kind kind);
   void AbandonLinks(const char* why);
@@ -45,7 +53,9 @@ class ProgramClient {
   ProgramState state_;
   std::map<std::uint32_t, std::unique_ptr<ProgramLink>> links_;  // by connection
   std::uint64_t inputs_ = 0;                                     // delivered so far
-  bool is_running_ = false;
+  std::int64_t started_ns_ = 0;
+  std::int64_t last_step_ns_ = 0;
+  std::optional<std::int64_t> kill_at_ns_;  // after SIGTERM
   bool has_exited_ = false;
   bool has_really_slept_ = false;
   std::uint32_t wake_token_ = 0;  // of the timer that counts

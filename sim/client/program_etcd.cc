@@ -65,6 +65,9 @@ bool EtcdLink::OnTimer(ProgramTimer timer, std::uint32_t /*token*/) {
 
 void EtcdLink::Send(ProgramStep step, RecordedAs /*place*/) {
   if (is_reset_ || is_abandoned_) return;
+  if (!std::exchange(clock_, step.clock) &&
+      MeetsFaultAt(ProgramFault::kGreeting, "its first bytes for etcd"))
+    return;
   std::optional<ProgramFault> fault;
   for (const EtcdTap::Message& message : tap_->OnSent(step.arguments[0])) {
     if (!message.is_request) {
@@ -102,6 +105,10 @@ EtcdLink::Call& EtcdLink::Begin(const EtcdTap::Message& request, const ProgramSt
 
 bool EtcdLink::ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay_ns) {
   switch (fault.kind) {
+    case ProgramFault::Kind::kSilentRequest:
+      FallSilent(program_.last_request);
+      return false;
+    case ProgramFault::Kind::kRefuse:
     case ProgramFault::Kind::kLostRequest:
       Reset("the request is lost", kEtcdResetTime.ns);
       return false;
@@ -120,6 +127,7 @@ bool EtcdLink::ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay
       break;
     case ProgramFault::Kind::kPause:
     case ProgramFault::Kind::kLostReply:
+    case ProgramFault::Kind::kSilentReply:
     case ProgramFault::Kind::kKillAfter:
       break;
   }
@@ -153,10 +161,17 @@ bool EtcdLink::OnAnswer(ClientAnswer answer) {
     program_.faults.OnLease(message.lease_ttl_ns);
     const auto call = message.request ? calls_.find(*message.request) : calls_.end();
     if (call == calls_.end()) {
+      if (MeetsFaultAt(ProgramFault::kEvent, Cat("an event of ", message.method))) return true;
       NoteEvent(message);
       continue;
     }
     const std::optional<ProgramFault> fault = call->second.fault;
+    if (fault && fault->kind == kSilentReply) {
+      const std::string request = RenderRequest(call->second.step);
+      End(call->first, Cat("info connection silent (the reply is lost: ", message.text, ")"));
+      FallSilent(request);
+      return true;
+    }
     if (fault && (fault->kind == kLostReply || fault->kind == kKillAfter)) {
       const bool kills = fault->kind == kKillAfter;
       End(call->first, Cat(kills ? "info killed" : "info connection reset",
@@ -187,7 +202,7 @@ void EtcdLink::End(std::uint64_t request, const std::string& reply) {
   program_.etcd_digest += Crc32c(reply);
   const std::string outcome = reply.substr(0, reply.find(' '));
   shared_.operations.Add(outcome);
-  if (!program_.is_client()) return;
+  if (!program_.meets_faults()) return;
   const ReplyView::Kind kind = outcome == "ok"     ? ReplyView::Kind::kValue
                                : outcome == "fail" ? ReplyView::Kind::kError
                                                    : ReplyView::Kind::kUnknown;
@@ -238,6 +253,26 @@ void EtcdLink::Reset(const std::string& why, std::int64_t delay_ns) {
   EndAll(Cat("info connection reset (", why, ")"));
   program_.Disconnect(socket_.get());
   if (!is_abandoned_) Enqueue(ProgramTimer::kDeliver, delay_ns, {.resets = true});
+}
+
+void EtcdLink::FallSilent(const std::string& what) {
+  is_reset_ = true;
+  to_node_.clear();
+  to_program_.clear();
+  EndAll("info connection silent");
+  program_.Disconnect(socket_.get());
+  program_.Silence(number_, what, {.clock = clock_.value_or(ProgramClock::kSimulated)});
+}
+
+bool EtcdLink::MeetsFaultAt(const char* moment, const std::string& what) {
+  const std::optional<ProgramFault> fault = program_.FaultAt(moment);
+  if (!fault) return false;
+  if (fault->kind == ProgramFault::Kind::kRefuse) {
+    Reset("connections are refused", kEtcdResetTime.ns);
+  } else {
+    FallSilent(what);
+  }
+  return true;
 }
 
 void EtcdLink::Abandon(const char* why) {

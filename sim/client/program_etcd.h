@@ -53,6 +53,9 @@ class EtcdLink final : public ProgramLink {
   bool TransmitDue();
   void Reset(const std::string& why, std::int64_t delay_ns);
   bool CheckForLoss();
+  void FallSilent(const std::string& what);
+  // Returns whether a fault has ended the connection at that moment.
+  bool MeetsFaultAt(const char* moment, const std::string& what);
 
   ProgramState& program_;
   Shared& shared_;
@@ -62,6 +65,7 @@ class EtcdLink final : public ProgramLink {
   std::map<std::uint64_t, Call> calls_;  // without a reply, by the tap's numbers
   std::deque<Delayed> to_node_;          // no bytes: the program has closed the connection
   std::deque<Delayed> to_program_;
+  std::optional<ProgramClock> clock_;  // at its last bytes
   bool is_abandoned_ = false;
   bool is_reset_ = false;
   // At the last check for loss.

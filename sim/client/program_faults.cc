@@ -36,6 +36,11 @@ const char* ScenarioKeyOf(ProgramFault::Kind kind) {
     case ProgramFault::Kind::kKillBefore:
     case ProgramFault::Kind::kKillAfter:
       return "programs.kill";
+    case ProgramFault::Kind::kRefuse:
+      return "programs.refuse";
+    case ProgramFault::Kind::kSilentRequest:
+    case ProgramFault::Kind::kSilentReply:
+      return "programs.silence";
   }
   UNREACHABLE("closed list");
 }
@@ -66,8 +71,8 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
     };
     const auto found = std::ranges::find_if(script->programs.faults, strikes);
     if (found != script->programs.faults.end()) fault = *found;
-  } else if (program_ < config_.clients && shared_.now() < shared_.config.time.horizon_ns &&
-             exposure != Exposure::kNone && (fault = Draw(command, exposure))) {
+  } else if (shared_.now() < shared_.config.time.horizon_ns && exposure != Exposure::kNone &&
+             (fault = Draw(command, exposure))) {
     fault->command = name;
     fault->nth = nth_of_name;
     if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
@@ -76,6 +81,37 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
   if (fault) shared_.injected.Add(ScenarioKeyOf(fault->kind));
   if (fault && (fault->kind == kKillBefore || fault->kind == kKillAfter)) ++kills_;
   return fault;
+}
+
+std::optional<ProgramFault> ProgramFaults::NextAt(const std::string& moment, Exposure exposure) {
+  using enum ProgramFault::Kind;
+  const std::uint64_t nth = commands_by_name_[moment]++;
+  std::optional<ProgramFault> fault;
+  if (const auto& script = shared_.config.script) {
+    for (const ProgramFault& one : script->programs.faults) {
+      if (one.client == program_ && one.command == moment && one.nth == nth) fault = one;
+    }
+  } else if (shared_.now() < shared_.config.time.horizon_ns) {
+    fault = DrawOfConnection(Mix(choice_.At(nth), DigestOf(moment).value));
+  }
+  if (!fault || exposure != Exposure::kAll ||
+      (fault->kind != kRefuse && (fault->kind != kSilentRequest || moment == ProgramFault::kStart)))
+    return std::nullopt;
+  fault->command = moment;
+  fault->nth = nth;
+  if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
+  shared_.injected.Add(ScenarioKeyOf(fault->kind));
+  return fault;
+}
+
+std::optional<ProgramFault> ProgramFaults::DrawOfConnection(std::uint64_t bits) const {
+  using enum ProgramFault::Kind;
+  if (Happens(config_.silence_parts, Mix(bits, 0)))
+    return ProgramFault{.client = program_, .kind = kSilentRequest};
+  if (!Happens(config_.refuse_parts, Mix(bits, 1))) return std::nullopt;
+  const std::int64_t for_ns = Sample(config_.refuse_ns, Mix(bits, 2));
+  return ProgramFault{
+      .client = program_, .kind = kRefuse, .for_ns = for_ns - for_ns % Milliseconds(1).ns};
 }
 
 std::optional<ProgramFault> ProgramFaults::Draw(const ProgramStep& command,
@@ -109,7 +145,9 @@ std::optional<ProgramFault> ProgramFaults::Draw(const ProgramStep& command,
   }
   if (kills_ < kMaxKillsOfClient && Happens(config_.kill_parts, Bits(10)))
     return fault(is_heads ? kKillBefore : kKillAfter, Sample(config_.restart_ns, Bits(11)));
-  return std::nullopt;
+  std::optional<ProgramFault> other = DrawOfConnection(Bits(13));
+  if (other && other->kind == kSilentRequest && is_heads) other->kind = kSilentReply;
+  return other;
 }
 
 std::int64_t ProgramFaults::DrawDelay(const ProgramStep& command) const {
@@ -136,7 +174,8 @@ void ProgramFaults::NoteTtl(std::int64_t ttl_ns) {
 
 void ProgramFaults::OnWritten(const Arguments& command, GroupId group, NodeId node) {
   Machine& machine = *clients_.machines[shared_.EndpointOf(node)];
-  if (shared_.config.script || program_ >= config_.clients || !machine.serving()) return;
+  if (shared_.config.script || !MeetsFaults(program_, config_.clients) || !machine.serving())
+    return;
   const bool is_script = Is(std::string_view(command[0]).substr(0, 4), "EVAL");
   const bool is_conditional =
       is_script || Is(command[0], "SETNX") ||

@@ -31,6 +31,8 @@ class ProgramFaults {
   enum class Exposure : std::uint8_t { kNone, kPause, kAll };
   // With each command or etcd call, in order.
   std::optional<ProgramFault> Next(const ProgramStep& command, Exposure exposure);
+  // At ProgramFault::kStart, kGreeting or kEvent.
+  std::optional<ProgramFault> NextAt(const std::string& moment, Exposure exposure);
   std::uint64_t commands() const { return commands_; }
 
   // Looks up the TTLs that a write has left.
@@ -39,6 +41,7 @@ class ProgramFaults {
 
  private:
   void NoteTtl(std::int64_t ttl_ns);
+  std::optional<ProgramFault> DrawOfConnection(std::uint64_t bits) const;
   std::optional<ProgramFault> Draw(const ProgramStep& command, Exposure exposure) const;
   std::uint64_t Bits(std::uint64_t question) const { return Mix(choice_.At(commands_), question); }
   std::int64_t DrawDelay(const ProgramStep& command) const;

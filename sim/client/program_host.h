@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "sim/scenario/program_script.h"
@@ -19,7 +20,9 @@ namespace quorate::sim {
 struct ProgramInput {
   std::uint32_t connection = 0;
   std::string bytes = {};
-  bool resets = false;  // after the bytes
+  bool resets = false;      // after the bytes
+  bool silences = false;    // nothing more arrives, and what the program sends is discarded
+  bool terminates = false;  // instead, on no connection: SIGTERM
 };
 
 // The program does nothing more before its next input, or before that time.
@@ -40,7 +43,11 @@ class ProgramHost {
   // It must not run before its next turn.
   virtual void Freeze(std::uint32_t program) = 0;
   // Kills it. The result has its output, and what is known about its clock.
-  virtual ProgramStep Kill(std::uint32_t program) = 0;
+  virtual ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) = 0;
+  // Its ports refuse connections until then.
+  virtual void Refuse(std::uint32_t program, std::int64_t until_ns) = 0;
+  // After a turn or a kill: the programs that another one has woken, such as a server with a request. Each needs a turn.
+  virtual std::vector<std::uint32_t> TakeWoken() = 0;
 };
 
 }  // namespace quorate::sim

@@ -16,6 +16,7 @@ namespace quorate::sim {
 namespace {
 
 constexpr Duration kMaxPollTime = Seconds(300);
+constexpr std::uint64_t kMaxFailedWrites = 1'000;
 constexpr Duration kShownBackoff = Milliseconds(100);
 constexpr Duration kResetTime = Milliseconds(1);
 constexpr Duration kRefusedConnectionTime = Milliseconds(100);
@@ -50,13 +51,18 @@ bool RedisLink::OnTimer(ProgramTimer timer, std::uint32_t token) {
 }
 
 void RedisLink::NoticeReset() {
+  // Otherwise a server's pool would still hold dead connections when the check runs.
+  if (!call_ && abandoned_as_ == nullptr && program_.is_server() && socket_ && socket_->is_reset) {
+    abandoned_as_ = "connection reset";
+    program_.inbox.push_back({.connection = number_, .resets = true});
+  }
   if (call_ && call_->stage == Call::Stage::kSent && socket_->is_reset)
     OnReset("the node is gone, or has closed it", kResetTime.ns);
 }
 
 void RedisLink::Abandon(const char* why) {
   if (abandoned_as_ == nullptr) abandoned_as_ = why;
-  if (!call_ || call_->stage == Call::Stage::kEnded) EndCall();
+  if (!call_ || call_->stage >= Call::Stage::kSilent) EndCall();
 }
 
 // ---- the beginning of a command ------------------------------------------------------------------------
@@ -95,6 +101,8 @@ void RedisLink::Send(ProgramStep step, RecordedAs place) {
 }
 
 void RedisLink::Greet() {
+  call().fault = program_.FaultAt(ProgramFault::kGreeting);
+  if (call().fault) return Dispatch();
   Machine* const machine = socket_ && !socket_->is_reset ? &program_.MachineOf(*socket_) : nullptr;
   if (machine == nullptr || !machine->serving() || machine->paused()) return Transmit();
   std::optional<RespAnswer> answer = machine->adapter().resp()->RunNow(
@@ -130,7 +138,9 @@ void RedisLink::RunSimCommand(SimCommands::Result result) {
 
 void RedisLink::Dispatch() {
   using enum ProgramFault::Kind;
-  if (call().Meets(kLostRequest)) return OnReset("the request is lost", kResetTime.ns);
+  if (call().Meets(kSilentRequest)) return FallSilent("the request is lost");
+  if (call().Meets(kLostRequest) || call().Meets(kRefuse))
+    return OnReset("the request is lost", kResetTime.ns);
   const std::int64_t for_ns = call().fault.value_or(ProgramFault()).for_ns;
   if (call().Meets(kKillBefore)) {
     program_.restart_after_ns = for_ns;
@@ -167,6 +177,10 @@ bool RedisLink::OnAnswer(ClientAnswer answer) {
   const Arguments& command = call().step.arguments;
   if (const CommandInfo* const info = FindCommand(command[0]); info && info->access > Access::kRead)
     program_.faults.OnWritten(command, group_, socket_->node);
+  if (abandoned_as_ == nullptr && call().Meets(ProgramFault::Kind::kSilentReply)) {
+    FallSilent(Cat("the reply is lost: ", reply.text));
+    return true;
+  }
   const char* const lost_as = abandoned_as_ != nullptr                       ? abandoned_as_
                               : call().Meets(ProgramFault::Kind::kKillAfter) ? "killed"
                               : call().Meets(ProgramFault::Kind::kLostReply) ? "connection reset"
@@ -186,6 +200,17 @@ bool RedisLink::OnAnswer(ClientAnswer answer) {
   seen = std::max(seen, answer.resp.revision);
   Finish(reply, 0);
   return true;
+}
+
+void RedisLink::FallSilent(const std::string& loss) {
+  if (!call().is_greeting) {
+    const ReplyView reply{ReplyView::Kind::kUnknown, Cat("info connection silent (", loss, ")")};
+    NoteReply(reply);
+    CountRequest(reply);
+  }
+  call().stage = Call::Stage::kSilent;
+  ++token_;
+  program_.Silence(number_, RenderCommand(call().step.arguments), call().step);
 }
 
 void RedisLink::OnReset(const std::string& why, std::int64_t delay_ns) {
@@ -215,16 +240,42 @@ std::int64_t RedisLink::BackoffAfter(const ReplyView& reply) {
   ++program_.replies_since_change;
   if (call().has_data_changed) {
     program_.replies_since_change = 0;
+    program_.failed_writes_since_change = 0;
     program_.data_changed_ns = shared_.now();
   }
   const std::int64_t backoff_ns =
       program_.backoff.OnReply(command, reply, {call().has_data_changed, program_.IsPeerAway()});
-  if (std::min(program_.backoff.stalled_ns(), shared_.now() - program_.data_changed_ns) >
-      kMaxPollTime.ns)
-    program_.Stop(absl::DeadlineExceededError(
-        Cat("hangs: for five simulated minutes it has repeated ", RenderCommand(command), " -> ",
-            reply.text, "; if that is intended, sleep longer in between")));
+  if (!program_.is_server()) CheckProgress(reply);
   return backoff_ns;
+}
+
+void RedisLink::CheckProgress(const ReplyView& reply) {
+  const Arguments& command = call().step.arguments;
+  const CommandInfo* const info = FindCommand(command[0]);
+  const bool is_failed_write = reply.kind == ReplyView::Kind::kNothing &&
+                               !call().has_data_changed && info != nullptr &&
+                               info->access > Access::kRead;
+  if (is_failed_write) ++program_.failed_writes_since_change;
+  if (shared_.now() - std::max(program_.data_changed_ns, program_.context.faults_end_ns) <=
+      kMaxPollTime.ns)
+    return;
+  const auto waits_too = [](const ProgramState* one) {
+    return !one->is_running || one->failed_writes_since_change > kMaxFailedWrites;
+  };
+  const bool is_deadlock =
+      is_failed_write && std::ranges::all_of(program_.context.programs, waits_too);
+  if (!is_deadlock && program_.backoff.stalled_ns() <= kMaxPollTime.ns) return;
+  // It may be waiting for a key to expire.
+  if (socket_ && program_.MachineOf(*socket_).serving()) {
+    Machine& machine = program_.MachineOf(*socket_);
+    for (const std::string& word : command) {
+      if (machine.adapter().TtlOf(group_, word, machine.now()).ns > 0)
+        return program_.backoff.Clear();
+    }
+  }
+  program_.FailLiveness(
+      Cat("is stuck: no data has changed for five simulated minutes, and it still repeats ",
+          RenderCommand(command), " -> ", reply.text));
 }
 
 void RedisLink::NoteReply(const ReplyView& reply) {
@@ -247,7 +298,7 @@ void RedisLink::CountRequest(const ReplyView& reply) {
   const bool is_error = reply.kind == ReplyView::Kind::kError;
   shared_.operations.Add(is_unknown ? "info" : is_error ? "fail" : "ok");
   const CommandInfo* const info = FindCommand(call().step.arguments[0]);
-  if (!program_.is_client() || info == nullptr || info->access < Access::kRead) return;
+  if (!program_.meets_faults() || info == nullptr || info->access < Access::kRead) return;
   CountProgramRequest(
       shared_, {group_, socket_.get(), call().step.at_ns, info->access > Access::kRead}, reply);
 }

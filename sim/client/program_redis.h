@@ -1,7 +1,8 @@
 // sim/client/program_redis.h — a program's connection to its Redis port.
 //
 // Model: it sends one command, and gives the reply to the program after the think time, a pause or a backoff. The greetings
-//   that open a connection take no time and meet no fault, so the client library does not affect the schedule.
+//   that open a connection take no time and are not counted, so the client library does not affect the schedule. Only
+//   refusals and silence strike them.
 // Invariants: neither keys nor values affect the trace's digest.
 // Units: virtual nanoseconds.
 #pragma once
@@ -31,7 +32,7 @@ class RedisLink final : public ProgramLink {
 
  private:
   struct Call {
-    enum class Stage : std::uint8_t { kHeld, kSent, kEnded };
+    enum class Stage : std::uint8_t { kHeld, kSent, kSilent, kEnded };
     ProgramStep step;
     RecordedAs place = {};
     Stage stage = Stage::kSent;
@@ -52,10 +53,12 @@ class RedisLink final : public ProgramLink {
   void RunSimCommand(SimCommands::Result result);
   void Dispatch();
   void Transmit();
+  void FallSilent(const std::string& loss);
   void OnReset(const std::string& why, std::int64_t delay_ns);
   // Ends a command that was for a node.
   void Finish(const ReplyView& reply, std::int64_t delay_ns);
   std::int64_t BackoffAfter(const ReplyView& reply);
+  void CheckProgress(const ReplyView& reply);
   void NoteReply(const ReplyView& reply);
   void CountRequest(const ReplyView& reply);
   void DeliverAfter(std::int64_t delay_ns);

@@ -1,6 +1,7 @@
 #include "sim/client/program_state.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "sim/machine/adapter.h"
@@ -13,9 +14,16 @@ namespace {
 // Of all programs of a run together. Within these, its recording can be read as a scenario.
 constexpr std::uint64_t kMaxProgramCommands = 100'000;
 constexpr std::uint64_t kMaxProgramMiB = 20;
-constexpr Duration kMaxProgramTime = Seconds(2 * 3'600);
+// On a silent connection: longer than usual timeouts, and longer than any. A paced run has to sit through the first.
+constexpr Duration kUsualSilence = Seconds(45);
+constexpr Duration kMaxSilence = Seconds(600);
 // At the start and the end of another client's pause.
 constexpr Duration kUnstretchedTime = Seconds(60);
+
+std::string WithName(const ProgramState& program, const std::string& what) {
+  return Cat(NameOfProgram(program.number, program.config.programs.clients), " (",
+             ClientName(program.number), ") ", what);
+}
 
 }  // namespace
 
@@ -50,10 +58,14 @@ void ProgramState::Stop(const absl::Status& why) {
 }
 
 void ProgramState::Fail(const std::string& what) {
-  const std::uint32_t clients = config.programs.clients;
-  const char* const id = is_client() ? "CLIENT" : number == clients ? "SETUP" : "CHECK";
-  shared.verdicts.ReportProgram(
-      id, Cat(NameOfProgram(number, clients), " (", ClientName(number), ") ", what));
+  constexpr std::array kIdOfRole = {"CLIENT", "SETUP", "CHECK", "SERVICE", "SERVICE"};
+  shared.verdicts.ReportProgram(kIdOfRole.at(static_cast<std::size_t>(role())),
+                                WithName(*this, what));
+}
+
+void ProgramState::FailLiveness(const std::string& what) {
+  Trace(what.substr(0, what.find(':')));
+  shared.verdicts.ReportProgram("LIVE-PROGRAM", WithName(*this, what));
 }
 
 RecordedAs ProgramState::Record(const ProgramStep& step) {
@@ -77,30 +89,50 @@ bool ProgramState::Admit(const ProgramStep& step) {
   for (const std::string& argument : step.arguments) context.bytes += argument.size() + 4;
   const bool floods = ++context.commands > kMaxProgramCommands || context.bytes > kMaxProgramMiB
                                                                                       << 20;
-  if (!floods && shared.now() <= latest_ns()) return true;
-  const std::string last =
-      step.kind == ProgramStep::Kind::kEtcdBytes ? "for etcd" : RenderRequest(step);
-  Stop(floods ? absl::ResourceExhaustedError(Cat(
-                    "floods the simulator: the programs of one run may send ", kMaxProgramCommands,
-                    " commands and ", kMaxProgramMiB, " MiB; its last command was ", last))
-              : absl::DeadlineExceededError(Cat("does not end: it still runs two simulated hours "
-                                                "after time.horizon; its last command was ",
-                                                last)));
+  if (step.kind != ProgramStep::Kind::kEtcdBytes) last_request = RenderRequest(step);
+  if (!floods) return true;
+  Stop(absl::ResourceExhaustedError(Cat("floods the simulator: the programs of one run may send ",
+                                        kMaxProgramCommands, " commands and ", kMaxProgramMiB,
+                                        " MiB; its last command was ", last_request)));
   return false;
 }
 
 std::optional<ProgramFault> ProgramState::FaultOf(const ProgramStep& step, RecordedAs place,
                                                   ProgramFaults::Exposure exposure) {
   shared.trace.FoldAll(number, faults.commands());
+  if (!meets_faults() || !context.are_clients_running) exposure = ProgramFaults::Exposure::kNone;
   std::optional<ProgramFault> fault = faults.Next(step, exposure);
   if (!fault) return fault;
-  context.longest_fault_ns = std::max(context.longest_fault_ns, fault->for_ns);
+  BeginFault(*fault);
   if (ProgramStep* const recorded = Recorded(place)) recorded->fault = fault->kind;
   return fault;
 }
 
-std::int64_t ProgramState::latest_ns() const {
-  return config.time.horizon_ns + kMaxProgramTime.ns + context.longest_fault_ns;
+std::optional<ProgramFault> ProgramState::FaultAt(const char* moment) {
+  using enum ProgramFaults::Exposure;
+  std::optional<ProgramFault> fault =
+      faults.NextAt(moment, meets_faults() && context.are_clients_running ? kAll : kNone);
+  if (fault) BeginFault(*fault);
+  return fault;
+}
+
+void ProgramState::BeginFault(const ProgramFault& fault) {
+  context.faults_end_ns = std::max(context.faults_end_ns, shared.now() + fault.for_ns);
+  if (fault.kind != ProgramFault::Kind::kRefuse) return;
+  Trace(Cat("has its connections refused for ", fault.for_ns / Milliseconds(1).ns, " ms"));
+  context.host.Refuse(number, shared.now() + fault.for_ns);
+}
+
+void ProgramState::Silence(std::uint32_t connection, const std::string& what,
+                           const ProgramStep& step) {
+  Trace(Cat("has its connection fall silent at ", what));
+  inbox.push_back({.connection = connection, .silences = true});
+  const Duration limit = step.clock == ProgramClock::kSimulated ? kMaxSilence : kUsualSilence;
+  silent[connection] = {what, std::max(limit.ns, 2 * step.timeout_ns)};
+  if (!is_server()) return SetTimer(ProgramTimer::kDeadline, shared.now() + limit.ns, 0, 0);
+  context.faults_end_ns =
+      std::max(context.faults_end_ns,
+               shared.now() + std::clamp(step.timeout_ns, kUsualSilence.ns, kMaxSilence.ns));
 }
 
 std::shared_ptr<Socket> ProgramState::Connect(std::uint32_t connection) {
@@ -133,12 +165,14 @@ void ProgramState::Pause(std::int64_t delay_ns, std::int64_t for_ns) {
     context.host.Freeze(number);
   }
   paused_until_ns = std::max(paused_until_ns, shared.now() + delay_ns + for_ns);
+  context.faults_end_ns = std::max(context.faults_end_ns, paused_until_ns);
   SetTimer(ProgramTimer::kResume, paused_until_ns, 0, 0);
 }
 
 std::int64_t ProgramState::DelayOfReply(const ProgramStep& command, std::int64_t extra_ns) const {
   if (command.clock == ProgramClock::kPaced) return 0;
-  const bool thinks = is_client() && shared.now() < config.time.horizon_ns;
+  const bool thinks =
+      meets_faults() && context.are_clients_running && shared.now() < config.time.horizon_ns;
   const std::int64_t delay_ns = extra_ns + (thinks ? config.programs.think_ns : 0);
   if (command.timeout_ns == ProgramStep::kNoTimeout) return delay_ns;
   return std::clamp<std::int64_t>((command.at_ns + command.timeout_ns - shared.now()) / 2, 0,

@@ -7,6 +7,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -29,11 +30,22 @@ struct ProgramContext {
   absl::Status error = {};  // ends the run
   std::uint64_t commands = 0;
   std::uint64_t bytes = 0;
-  std::int64_t longest_fault_ns = 0;
+  bool are_clients_running = false;  // only then do faults strike
+  std::int64_t faults_end_ns = 0;    // of those that have struck programs so far
+  bool has_host_acted = false;       // since the last call of its TakeWoken
+  std::set<std::string> warnings = {};
 };
 
-// The first three are of the program, the others of one of its connections.
-enum class ProgramTimer : std::uint8_t { kStart, kResume, kWake, kSend, kDeliver, kTimeout };
+// The first four are of the program, the others of one of its connections.
+enum class ProgramTimer : std::uint8_t {
+  kStart,
+  kResume,
+  kDeadline,
+  kWake,
+  kSend,
+  kDeliver,
+  kTimeout
+};
 
 // The place of a step in the run's recording; nullopt: it has none.
 using RecordedAs = std::optional<std::size_t>;
@@ -43,12 +55,16 @@ struct ProgramState {
   ProgramState(const ProgramState&) = delete;
   ProgramState& operator=(const ProgramState&) = delete;
 
-  bool is_client() const { return number < config.programs.clients; }
+  ProgramRole role() const { return RoleOfProgram(number, config.programs.clients); }
+  bool meets_faults() const { return MeetsFaults(number, config.programs.clients); }
+  // It runs until the end.
+  bool is_server() const { return lingers || role() == ProgramRole::kService; }
   void SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection, std::uint32_t token);
   void Trace(const std::string& text) const;
   // End the run: without a verdict, or as the program's failure.
   void Stop(const absl::Status& why);
   void Fail(const std::string& what);
+  void FailLiveness(const std::string& what);
 
   RecordedAs Record(const ProgramStep& step);
   // nullptr: it is not recorded. Valid until the next step is.
@@ -57,8 +73,11 @@ struct ProgramState {
   bool Admit(const ProgramStep& step);
   std::optional<ProgramFault> FaultOf(const ProgramStep& step, RecordedAs place,
                                       ProgramFaults::Exposure exposure);
-  // After this the program "does not end".
-  std::int64_t latest_ns() const;
+  // At a moment other than a command: see ProgramFault::kStart.
+  std::optional<ProgramFault> FaultAt(const char* moment);
+  void BeginFault(const ProgramFault& fault);
+  // `what`: the request or greeting that gets no reply.
+  void Silence(std::uint32_t connection, const std::string& what, const ProgramStep& step);
 
   // Connection k of program p goes to node (p + k) mod n, or the next one that runs. nullptr: none runs.
   std::shared_ptr<Socket> Connect(std::uint32_t connection);
@@ -85,8 +104,18 @@ struct ProgramState {
   std::map<GroupId, Revision> revisions;  // the highest that came with a reply
   std::int64_t data_changed_ns = 0;       // when a reply last had a higher one
   std::uint64_t replies_since_change = 0;
-  bool has_read_time = false;  // with its last command
+  std::uint64_t failed_writes_since_change = 0;  // such as attempts to take a lock
+  bool has_read_time = false;                    // with its last command
   std::uint32_t etcd_digest = 0;
+
+  struct SilentConnection {
+    std::string what;
+    std::int64_t limit_ns = 0;  // by which any timeout would have fired
+  };
+  std::map<std::uint32_t, SilentConnection> silent;  // that the program has not closed
+  bool is_running = false;
+  bool lingers = false;  // the setup has exited, and left processes
+  std::string last_request;
 
   std::deque<ProgramInput> inbox;
   std::optional<std::int64_t> restart_after_ns;  // it is to be killed

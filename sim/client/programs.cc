@@ -25,6 +25,8 @@ class RecordedPrograms final : public ProgramHost {
     ++programs_[program].inputs;
   }
   void Freeze(std::uint32_t /*program*/) override {}
+  void Refuse(std::uint32_t /*program*/, std::int64_t /*until_ns*/) override {}
+  std::vector<std::uint32_t> TakeWoken() override { return {}; }
 
   absl::StatusOr<ProgramAction> Next(std::uint32_t number) override {
     // A step that is overdue by this much will not come.
@@ -45,7 +47,7 @@ class RecordedPrograms final : public ProgramHost {
         "has no further recorded step; run the programs again with quorate-sim test");
   }
 
-  ProgramStep Kill(std::uint32_t program) override {
+  ProgramStep Kill(std::uint32_t program, std::int64_t /*now_ns*/) override {
     std::deque<const ProgramStep*>& steps = programs_[program].steps;
     if (steps.empty() || !IsEnd(*steps.front())) return {};
     const ProgramStep* const step = steps.front();
@@ -75,7 +77,8 @@ Programs::Programs(ClientContext& clients, ProgramHost* host)
       clients_(shared_.config.programs.clients),
       recorded_(std::make_unique<RecordedPrograms>(shared_.config)),
       context_{clients, host != nullptr ? *host : *recorded_, host == nullptr} {
-  for (std::uint32_t number = 0; number < clients_ + 2; ++number)
+  for (std::uint32_t number = 0; number < CountPrograms(clients_, shared_.config.programs.services);
+       ++number)
     programs_.emplace_back(context_, number);
 }
 
@@ -87,10 +90,20 @@ void Programs::Start() {
       net.Heal(shared_.EndpointOfClient(program), node);
     }
   }
-  programs_[clients_].StartAt(shared_.config.time.warm_up_ns);
+  setup().StartAt(shared_.config.time.warm_up_ns);
 }
 
-void Programs::StartCheck() { programs_.back().StartAt(shared_.now()); }
+void Programs::StartCheck() {
+  const ProgramsConfig& config = shared_.config.programs;
+  stage_ = config.services > 0 ? Stage::kRecovery : Stage::kCheck;
+  if (config.services == 0) return check().StartAt(shared_.now());
+  probe().StartAt(std::max(shared_.now(), context_.faults_end_ns) + config.recovery_ns);
+}
+
+bool Programs::has_servers() const {
+  return stage_ != Stage::kEnded &&
+         (shared_.config.programs.services > 0 || programs_[clients_].is_running());
+}
 
 bool Programs::IsClusterReady() const {
   const Directory& directory = context_.clients.directory;
@@ -105,35 +118,78 @@ bool Programs::IsClusterReady() const {
 
 bool Programs::OnEvent(const Event& event) {
   ProgramClient& program = programs_[event.node];
-  if (!has_setup_started_) {
-    has_setup_started_ = IsClusterReady() || shared_.now() >= shared_.config.time.horizon_ns;
-    if (!has_setup_started_) {
+  if (stage_ == Stage::kWarmUp) {
+    if (!IsClusterReady() && shared_.now() < shared_.config.time.horizon_ns) {
       program.StartAt(shared_.now() + Milliseconds(50).ns);
       return true;
     }
+    stage_ = Stage::kSetup;
   }
-  return program.OnEvent(event);
+  // A pause or a kill begins with the reply to its command, which may come after the healing.
+  const std::int64_t recovered_ns = context_.faults_end_ns + shared_.config.programs.recovery_ns;
+  if (stage_ == Stage::kRecovery && &program == &probe() && event.kind == EventKind::kClientTurn &&
+      static_cast<ProgramTimer>(event.a) == ProgramTimer::kStart && shared_.now() < recovered_ns) {
+    program.StartAt(recovered_ns);
+    return true;
+  }
+  const bool has_acted = program.OnEvent(event);
+  WakeOthers();
+  return has_acted;
+}
+
+void Programs::WakeOthers() {
+  if (!std::exchange(context_.has_host_acted, false) || !context_.error.ok()) return;
+  for (const std::uint32_t number : context_.host.TakeWoken()) programs_[number].Wake();
 }
 
 bool Programs::AfterEvent() {
   for (ProgramClient& program : programs_) program.NoticeResets();
-  if (!have_clients_started_ && programs_[clients_].has_ended()) {
-    have_clients_started_ = true;
-    for (std::uint32_t client = 0; client < clients_; ++client)
-      programs_[client].StartAt(shared_.now() +
-                                shared_.config.programs.think_ns * client / clients_);
+  const bool were_clients_running = context_.are_clients_running;
+  AdvanceStage();
+  context_.are_clients_running = stage_ == Stage::kClients;
+  WakeOthers();
+  return were_clients_running && !context_.are_clients_running;
+}
+
+void Programs::AdvanceStage() {
+  const ProgramsConfig& config = shared_.config.programs;
+  const std::int64_t now = shared_.now();
+  const auto start = [&](std::uint32_t first, std::uint32_t count) {
+    for (std::uint32_t i = 0; i < count; ++i)
+      programs_[first + i].StartAt(now + config.think_ns * i / count);
+  };
+  if (stage_ == Stage::kSetup && setup().has_ended()) {
+    stage_ = Stage::kStartUp;
+    start(FirstService(clients_), config.services);
+    if (config.services > 0) probe().StartAt(now + config.think_ns + 1);
   }
-  if (clients_ended_ns_ != INT64_MAX ||
-      !std::all_of(programs_.begin(), programs_.begin() + clients_,
-                   std::mem_fn(&ProgramClient::has_ended)))
-    return false;
-  clients_ended_ns_ = shared_.now();
-  shared_.client_statistics.EndAt(shared_.now());
-  return true;
+  if (stage_ == Stage::kStartUp && (config.services == 0 || probe().has_ended())) {
+    stage_ = Stage::kClients;
+    start(0, clients_);
+  }
+  if (stage_ == Stage::kClients && std::all_of(programs_.begin(), programs_.begin() + clients_,
+                                               std::mem_fn(&ProgramClient::has_ended))) {
+    stage_ = Stage::kHealing;
+    clients_ended_ns_ = now;
+    shared_.client_statistics.EndAt(now);
+  }
+  if (stage_ == Stage::kRecovery && probe().has_ended()) {
+    stage_ = Stage::kCheck;
+    check().StartAt(now);
+  }
+  if (stage_ == Stage::kCheck && check().has_ended() && !shared_.verdicts.found())
+    stage_ = Stage::kShutdown;
+  if (stage_ != Stage::kShutdown) return;
+  // One after the other, and last what the setup has left, which the services may need.
+  const auto last =
+      std::find_if(programs_.rbegin(), programs_.rend(), std::mem_fn(&ProgramClient::is_running));
+  if (last != programs_.rend()) return last->Terminate();
+  stage_ = Stage::kEnded;
 }
 
 void Programs::Finish(std::vector<std::string>& warnings) {
   for (ProgramClient& program : programs_) program.RecordIfRunning();
+  warnings.insert(warnings.end(), context_.warnings.begin(), context_.warnings.end());
   const auto slept = std::ranges::find_if(programs_, &ProgramClient::has_really_slept);
   if (slept == programs_.end() || !context_.error.ok()) return;
   const auto number = static_cast<std::uint32_t>(slept - programs_.begin());

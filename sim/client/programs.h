@@ -2,6 +2,7 @@
 //
 // Model: the setup starts once the warm-up is over and the namespaces exist, and faults wait for its end. The chaos
 //   phase lasts until all clients have exited and their commands have arrived; after `time.horizon` no new random fault begins. The check is the serve phase.
+//   Services start after the setup, and get SIGTERM after the check. The clients and the check each wait for the probe.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -28,22 +29,40 @@ class Programs {
   // After the run: kills and records what still runs, and adds what the verdict has to say about the programs.
   void Finish(std::vector<std::string>& warnings);
 
-  bool have_clients_started() const { return have_clients_started_; }
+  bool have_clients_started() const { return stage_ >= Stage::kClients; }
   std::int64_t clients_ended_ns() const { return clients_ended_ns_; }
-  bool has_ended() const { return programs_.back().has_ended(); }
+  bool has_ended() const { return stage_ == Stage::kEnded; }
+  // Programs may still write, although the clients have ended.
+  bool has_servers() const;
   // Not OK: a program has exceeded a limit, could not start, or differs from its recording.
   const absl::Status& error() const { return context_.error; }
 
  private:
+  enum class Stage : std::uint8_t {
+    kWarmUp,
+    kSetup,
+    kStartUp,
+    kClients,
+    kHealing,
+    kRecovery,
+    kCheck,
+    kShutdown,
+    kEnded
+  };
+
+  ProgramClient& setup() { return programs_[clients_]; }
+  ProgramClient& check() { return programs_[clients_ + 1]; }
+  ProgramClient& probe() { return programs_[clients_ + 2]; }
   bool IsClusterReady() const;
+  void AdvanceStage();
+  void WakeOthers();
 
   Shared& shared_;
   const std::uint32_t clients_;
   std::unique_ptr<ProgramHost> recorded_;
   ProgramContext context_;
   std::deque<ProgramClient> programs_;
-  bool has_setup_started_ = false;
-  bool have_clients_started_ = false;
+  Stage stage_ = Stage::kWarmUp;
   std::int64_t clients_ended_ns_ = INT64_MAX;
 };
 

@@ -40,7 +40,7 @@ void CountProgramRequest(Shared& shared, const ProgramRequest& request, const Re
 void CountProgramSteps(std::uint32_t clients, const std::vector<ProgramStep>& steps,
                        Counters& operations) {
   for (const ProgramStep& step : steps) {
-    if (step.program >= clients) continue;
+    if (!MeetsFaults(step.program, clients)) continue;
     if (step.gives_up) ++operations["programs.gave_up"];
     if (step.reply.empty() || step.clock == ProgramClock::kSimulated) continue;
     ++operations[step.clock == ProgramClock::kReal ? "programs.on_real_clock" : "programs.paced"];

@@ -126,6 +126,8 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
     names.Add(config.programs.hold_parts > 0, "programs.hold");
     names.Add(config.programs.late_request_parts > 0, "programs.late_request");
     names.Add(config.programs.kill_parts > 0, "programs.kill");
+    names.Add(config.programs.refuse_parts > 0, "programs.refuse");
+    names.Add(config.programs.silence_parts > 0, "programs.silence");
   }
   names.Add(config.workload.change_members_rate > 0 && has_peers, "members.change");
   AddSchedule(config.schedule, names);

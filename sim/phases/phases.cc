@@ -678,8 +678,11 @@ void Phases::Look() {
     case Phase::kSettle: {
       // The time for convergence begins when the last request of a connection has ended.
       if (!clients_.Drain(bounds_.operation_ns)) return EnterConverge(phase_);
-      if (AwaitsLeasesOrTrims()) return EnterConverge(phase_);
+      // Servers keep writing and renewing their leases, so convergence is due only when they have ended.
+      const bool has_servers = clients_.programs() != nullptr && clients_.programs()->has_servers();
+      if (!has_servers && AwaitsLeasesOrTrims()) return EnterConverge(phase_);
       std::optional<std::string> missing = MissingConvergence();
+      if (has_servers && late) missing.reset();
       if (!missing && phase_ == Phase::kSettle) missing = MissingReadiness();
       ExpectBy(Check::kConvergenceInTime, missing, deadline_);
       if (!missing && shared_.now() >= space_known_at_) {

@@ -328,7 +328,13 @@ struct ProgramsConfig {
   std::int64_t late_request_parts = 0;
   std::int64_t kill_parts = 0;
   Dist restart_ns;
+  std::int64_t refuse_parts = 0;
+  Dist refuse_ns;
+  std::int64_t silence_parts = 0;
+  std::int64_t recovery_ns = 0;
+  std::int64_t deadline_ns = 0;
   // Not from keys of the file:
+  std::uint32_t services = 0;
   std::uint32_t clients = 0;
   std::uint64_t seed = 0;
   std::int64_t epoch_ms = kDefaultEpochMs;

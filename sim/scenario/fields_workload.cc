@@ -116,6 +116,22 @@ void AddProgramFields(std::vector<Field>& fields) {
   Add(fields, "programs.restart_after", PerEvent{Into(Programs, &ProgramsConfig::restart_ns)},
       Span(R"({"dist":"log","min":"10ms","max":"3s"})"),
       "Time until a killed client starts again.");
+  Add(fields, "programs.refuse", PerRun{Into(Programs, &ProgramsConfig::refuse_parts)}, Chance("0"),
+      "Share of a client's starts, greetings and commands at which its connection is reset and new "
+      "ones are refused. Where this is 0, `--refuse` makes it 0.03.");
+  Add(fields, "programs.refuse_for", PerEvent{Into(Programs, &ProgramsConfig::refuse_ns)},
+      Span(R"({"dist":"log","min":"100ms","max":"5s"})"),
+      "Time for which connections are refused.");
+  Add(fields, "programs.silence", PerRun{Into(Programs, &ProgramsConfig::silence_parts)},
+      Chance("0"),
+      "Share of a client's greetings, commands and watch events at which its connection falls "
+      "silent for good. Where this is 0, `--silence` makes it 0.02.");
+  Add(fields, "programs.recovery", InOut(Programs, &ProgramsConfig::recovery_ns), Span("\"15s\""),
+      "Time without any fault that services get before the check.");
+  Add(fields, "programs.deadline", InOut(Programs, &ProgramsConfig::deadline_ns),
+      {Unit::kDuration, "\"0s\"", 0, 12 * kHour},
+      "Time after time.horizon and the last fault within which a program must exit. 0 means two "
+      "hours, or ten minutes in a run with services.");
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // sim/scenario/program_script.h — users' programs in a run (`quorate-sim test`): what they did, and what struck them.
 //
-// Model: with N clients, the programs 0 to N - 1 are the clients, N is the setup and N + 1 the check. Each has the
+// Model: with N clients, the programs 0 to N - 1 are the clients, N is the setup and N + 1 the check. If there are
+//   services, N + 2 is their readiness probe, and they follow it. Each program has the
 //   network endpoint of the simulated client with its number. A program has at most one Redis command in flight on each
 //   of its connections. A client that is killed starts again under its number.
 // Units: virtual nanoseconds.
@@ -15,11 +16,34 @@ namespace quorate::sim {
 inline constexpr std::uint32_t kMaxProgramClients = 64;
 // The Unix time at which a run starts, unless it has a date of its own: a day in 2023.
 inline constexpr std::int64_t kDefaultEpochMs = 1'700'000'000'000;
+inline constexpr std::uint32_t kMaxProgramServices = 16;
+
+enum class ProgramRole : std::uint8_t { kClient, kSetup, kCheck, kProbe, kService };
+
+inline std::uint32_t FirstService(std::uint32_t clients) { return clients + 3; }
+inline std::uint32_t CountPrograms(std::uint32_t clients, std::uint32_t services) {
+  return services == 0 ? clients + 2 : FirstService(clients) + services;
+}
+inline ProgramRole RoleOfProgram(std::uint32_t program, std::uint32_t clients) {
+  if (program < clients) return ProgramRole::kClient;
+  if (program >= FirstService(clients)) return ProgramRole::kService;
+  return static_cast<ProgramRole>(program - clients + 1);
+}
+inline bool MeetsFaults(std::uint32_t program, std::uint32_t clients) {
+  return program < clients || program >= FirstService(clients);
+}
 
 // From the command line. An empty command does nothing and succeeds.
 struct ProgramCommands {
+  bool has_programs() const { return !client.empty() || !service.empty(); }
+
   std::string setup = {};
-  std::string client = {};  // empty: there are no programs
+  std::string client = {};  // empty: one client waits until time.horizon
+  std::string service = {};
+  std::string ready = {};      // empty: the probe waits for the services' ports
+  std::uint32_t services = 0;  // 0: the default
+  bool refuses = false;        // --refuse, like `kills`
+  bool silences = false;       // --silence, likewise
   std::string check = {};
   std::uint32_t clients = 0;  // 0: the default
   std::uint64_t timeout_s = 10;
@@ -32,7 +56,7 @@ struct ProgramCommands {
   std::string directory = {};   // in which each run gets one of its own
 };
 
-// It strikes one command of a client: a Redis command that is no greeting, or the bytes that complete an etcd request.
+// It strikes one command of a client or a service: a Redis command that is no greeting, or the bytes that complete an etcd request.
 struct ProgramFault {
   enum class Kind : std::uint8_t {
     kPause,        // the command runs; the client is frozen for `for_ns` before it sees the reply
@@ -43,7 +67,15 @@ struct ProgramFault {
     kLateRequest,  // the connection is reset at once, and the command still arrives `for_ns` later
     kKillBefore,   // no node gets the command; the client dies, and starts again after `for_ns`
     kKillAfter,    // likewise, but the command runs first
+    kRefuse,       // as kLostRequest, and new connections are refused for `for_ns`
+    kSilentRequest,  // no node gets the command; the connection stays open, and carries nothing more
+    kSilentReply,    // likewise, but the command runs first
   };
+  // In the place of a command's name: the other moments at which connections are refused or fall silent.
+  static constexpr const char* kStart = "start";
+  static constexpr const char* kGreeting = "greeting";
+  static constexpr const char* kEvent = "event";  // of an etcd stream
+
   std::uint32_t client = 0;
   // Counts from 0, through restarts, the client's commands with the name `command`; all of them if that is empty.
   std::uint64_t nth = 0;
@@ -106,6 +138,9 @@ struct ProgramStep {
   bool has_really_slept = false;
   std::uint32_t etcd_digest =
       0;  // of kExit: of the replies to its etcd calls, which a replay compares
+
+  // ---- since version 3
+  bool lingers = false;  // of the setup's kExit: it has left processes, whose steps follow
   friend bool operator==(const ProgramStep&, const ProgramStep&) = default;
 };
 
@@ -115,29 +150,33 @@ struct ProgramScript {
   std::vector<ProgramFault> faults = {};
   std::vector<ProgramStep> steps = {};  // in the order in which the simulator took them
   std::int64_t epoch_ms = kDefaultEpochMs;
+  std::uint32_t services = 0;
   friend bool operator==(const ProgramScript&, const ProgramScript&) = default;
 };
 
 // It follows from what the programs did. Only a run in lockstep has to repeat from its seed; all replay from their file.
 enum class ProgramMode : std::uint8_t {
   kLockstep,    // each program had one command in flight at a time
-  kConcurrent,  // one had several, or used etcd
+  kConcurrent,  // one had several, used etcd, or was a server
   kPaced,       // one was paced by real time
 };
 
 inline ProgramMode ModeOf(const ProgramScript& programs) {
-  ProgramMode mode = ProgramMode::kLockstep;
+  ProgramMode mode = programs.services > 0 ? ProgramMode::kConcurrent : ProgramMode::kLockstep;
   for (const ProgramStep& step : programs.steps) {
     if (step.clock == ProgramClock::kPaced) return ProgramMode::kPaced;
-    if (step.overlaps || step.kind == ProgramStep::Kind::kEtcdBytes)
+    if (step.overlaps || step.lingers || step.kind == ProgramStep::Kind::kEtcdBytes)
       mode = ProgramMode::kConcurrent;
   }
   return mode;
 }
 
-// "client 0", "the setup", "the check"
+// "client 0", "the setup", "the check", "service 0"
 inline std::string NameOfProgram(std::uint32_t program, std::uint32_t clients) {
   if (program < clients) return "client " + std::to_string(program);
+  if (program >= FirstService(clients))
+    return "service " + std::to_string(program - FirstService(clients));
+  if (RoleOfProgram(program, clients) == ProgramRole::kProbe) return "the readiness probe";
   return program == clients ? "the setup" : "the check";
 }
 

@@ -16,14 +16,15 @@
 namespace quorate::sim {
 
 constexpr auto JsonWords(ProgramFault::Kind) {
-  return std::array{"pause", "lost_request", "lost_reply",  "pause_before",
-                    "hold",  "late_request", "kill_before", "kill_after"};
+  return std::array{"pause",  "lost_request",   "lost_reply",  "pause_before",
+                    "hold",   "late_request",   "kill_before", "kill_after",
+                    "refuse", "silent_request", "silent_reply"};
 }
 constexpr auto JsonWords(ProgramClock) { return std::array{"simulated", "real", "paced"}; }
 
 namespace {
 
-constexpr std::int64_t kProgramsVersion = 2;  // stored: docs/reference/formats.md
+constexpr std::int64_t kProgramsVersion = 3;  // stored: docs/reference/formats.md
 constexpr std::size_t kMaxShownCommandBytes = 160;
 
 class ProgramCodec : public JsonCodec<ProgramCodec> {
@@ -44,8 +45,10 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   void Fields(MaybeConst<ProgramScript> auto& self, auto& field) {
     field("version", version_, kAlwaysWritten, AsCount(1, kProgramsVersion));
     field("clients", self.clients, kRequired, AsCount(1, kMaxProgramClients));
+    field("services", self.services, kOptional, AsCount(0, kMaxProgramServices));
     field.EndLeadingKeys();
-    clients_ = self.clients;
+    last_program_ = CountPrograms(self.clients, self.services) - 1;
+    last_target_ = self.services > 0 ? last_program_ : std::int64_t{self.clients} - 1;
     field("seed", self.seed, kAlwaysWritten, AsHex{});
     field("epoch_ms", self.epoch_ms, OmitIf(self.epoch_ms == kDefaultEpochMs),
           AsCount(900'000'000'000, 4'200'000'000'000));
@@ -54,7 +57,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   }
 
   void Fields(MaybeConst<ProgramFault> auto& self, auto& field) {
-    field("client", self.client, kRequired, AsCount(0, clients_ - 1));
+    field("client", self.client, kRequired, AsCount(0, last_target_));
     field("command", self.command, kOptional);
     field("nth", self.nth, kRequired, AsCount());
     field("do", self.kind, kRequired);
@@ -69,7 +72,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
             format...);
     };
     const bool sends = self.kind == Kind::kCommand || self.kind >= Kind::kEtcdBytes;
-    field("program", self.program, kAlwaysWritten, AsCount(0, clients_ + 1));
+    field("program", self.program, kAlwaysWritten, AsCount(0, last_program_));
     field("connection", self.connection, OmitIf(!sends), AsCount());
     of_kind(Kind::kCommand, self.arguments);
     of_kind(Kind::kClose, self.connection, AsCount());
@@ -92,6 +95,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     field("gives_up", self.gives_up, kOptional);
     field("clock", self.clock, kOptional);
     field("really_slept", self.has_really_slept, kOptional);
+    field("lingers", self.lingers, kOptional);
     field("etcd_digest", self.etcd_digest, kOptional, AsCount(0, UINT32_MAX));
   }
   void Parse(const JsonInput& in, ProgramStep& step) {
@@ -144,12 +148,13 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
 
  private:
   std::int64_t version_;
-  std::int64_t clients_ = 0;
+  std::int64_t last_program_ = 0;
+  std::int64_t last_target_ = 0;  // of faults
 };
 
 // In version 1, a program has had the reply to each command before its next step.
 void UpgradeProgramSteps(ProgramScript& programs) {
-  std::vector<std::uint64_t> commands(programs.clients + 2);
+  std::vector<std::uint64_t> commands(CountPrograms(programs.clients, programs.services));
   for (ProgramStep& step : programs.steps) {
     step.clock = ProgramClock::kReal;
     step.after = commands[step.program];
@@ -231,6 +236,12 @@ std::string DescribeFault(const ProgramFault& fault, const ProgramScript& progra
       return Cat(client, " is killed just before ", command);
     case ProgramFault::Kind::kKillAfter:
       return Cat(client, " is killed just after ", command);
+    case ProgramFault::Kind::kRefuse:
+      return Cat(client, " has its connections refused for ", span, " from ", command);
+    case ProgramFault::Kind::kSilentRequest:
+      return Cat(client, " has its connection fall silent at ", command);
+    case ProgramFault::Kind::kSilentReply:
+      return Cat(client, " has its connection fall silent after a node gets ", command);
   }
   UNREACHABLE("closed list");
 }

@@ -79,6 +79,7 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   script.cores = recording.cores;
   script.outside = recording.outside;
   script.programs = recording.programs;
+  script.programs.services = config.programs.services;
   script.programs.clients = config.programs.clients;
   script.programs.seed = config.programs.seed;
   script.programs.epoch_ms = config.programs.epoch_ms;
