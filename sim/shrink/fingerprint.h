@@ -2,6 +2,7 @@
 //
 // Model: the same check fails. One ID covers many assertions, and one liveness check many ways of being stuck, so for
 //   those the finding must be the same too, except for its nodes, namespaces, indexes and times.
+//   A user's program must fail at the same place in its source, with the same message except for the values in it.
 // Errors: none.
 #pragma once
 #include <string>

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/client/headline.h"
 #include "sim/report/history_page.h"
 #include "sim/report/lanes.h"
 #include "sim/report/page.h"
@@ -292,6 +293,46 @@ TEST(Pages, ContainNoMarkupFromUsers) {
     EXPECT_EQ(page.find("<img"), std::string::npos);
     EXPECT_EQ(page.find("<!--"), std::string::npos);
   }
+}
+
+Fingerprint OfOutput(const std::string& output, const std::string& code = "1") {
+  return FingerprintOf(
+      {"CHECK",
+       "the check (c4) exited with code " + code + ": " + HeadlineOf(output) + "\n" + output, 1});
+}
+
+TEST(Fingerprints, TellAssertionsOfProgramsApartByTheirLine) {
+  const std::string handled = "  File \"a.py\", line 1, in f\n    g()\nOSError: reset\n";
+  for (const std::string trace : {
+           "Traceback (most recent call last):\n  File \"a.py\", line @, in f\n    expect(n)\n  "
+           "File \"a.py\", line 2, in expect\n    assert n\nAssertionError: #\n",
+           "    def test_a():\nE   assert # == 3\n\na.py:@: AssertionError\nFAILED a.py::test_a - "
+           "assert # == 3\n",
+           "AssertionError [ERR_ASSERTION]: # == 3\n    at main (/a.js:@:9)\n\nNode.js v18.0.0\n",
+           "  ● counts\n\n    Received: #\n\n      at Object.toBe (a.test.js:@:9)\n",
+           "panic: got #\n\ngoroutine # [running]:\nmain.main()\n\t/a.go:@ +0x1d\n",
+           "--- FAIL: TestA (0.0#s)\n    a_test.go:@: got #\nFAIL\n",
+           "Exception in thread \"main\" java.lang.AssertionError: #\n\tat A.main(A.java:@)\n",
+           "thread 'main' panicked at a.rs:@:5:\ngot #\n",
+           "a.rb:@:in `<main>': got # (RuntimeError)\n",
+       }) {
+    const auto with = [&](char line, char value) {
+      std::string text = trace;
+      std::ranges::replace(text, '@', line);
+      std::ranges::replace(text, '#', value);
+      return text;
+    };
+    EXPECT_EQ(OfOutput(with('7', '1')), OfOutput(handled + with('7', '2'))) << trace;
+    EXPECT_NE(OfOutput(with('7', '1')), OfOutput(with('8', '1'))) << trace;
+  }
+}
+
+TEST(Fingerprints, TellMessagesOfProgramsApartButNotTheirValues) {
+  EXPECT_EQ(OfOutput("Error: 'ann' has lost [a, b], 3 of job-1"),
+            OfOutput("Error: b'bob' has lost [c], 14 of job-2"));
+  EXPECT_NE(OfOutput("Error: a job's result was lost"),
+            OfOutput("Error: a job's result was doubled"));
+  EXPECT_NE(OfOutput("", "1"), OfOutput("", "2"));
 }
 
 TEST(Fingerprints, TellLivenessFailuresApartByTheirWordsAlone) {
