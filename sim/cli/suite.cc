@@ -188,7 +188,7 @@ class Suite {
                          [this](std::uint64_t) { return TaskAt(0); }};
     const absl::StatusOr<std::uint64_t> done = RunAll(twice, Limits(), work);
     if (!done.ok() || records.empty()) return done.status();
-    if (!args_.programs.date_ms)
+    if (args_.programs.date_ms.value_or(kRealDate) == kRealDate)
       SetPrograms(FitToRealClocks(scenarios_[0].programs, records[0].how));
     if (scenarios_[0].programs.is_paced) return absl::OkStatus();
     const std::optional<std::string> difference =
