@@ -5,6 +5,7 @@
 #include <map>
 #include <sstream>
 
+#include "absl/strings/match.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
 #include "sim/scenario/program_text.h"
@@ -43,6 +44,28 @@ void DescribePrograms(const RunConfig& config, Conditions& conditions) {
                             ", QUORATE_SEED=", programs.seed);
 }
 
+// Later entries of the schedule did not happen: the run had failed, or the clients had ended.
+std::int64_t EndOfProgramFaults(const ProgramScript& programs) {
+  std::int64_t clients_end_ns = 0;
+  for (const ProgramStep& step : programs.steps) {
+    if (step.clock == ProgramClock::kReal && step.at_ns == 0) return INT64_MAX;  // version 1
+    if (step.program < programs.clients) clients_end_ns = step.at_ns;
+    if (step.program == programs.clients + 1) return clients_end_ns;
+  }
+  return programs.steps.empty() ? INT64_MAX : programs.steps.back().at_ns;
+}
+
+// Whether the program got as far as the fault's command.
+bool WasReached(const ProgramFault& fault, const ProgramScript& programs) {
+  // Moments that are no command have names in lower case.
+  if (fault.command.empty() || fault.command[0] >= 'a') return true;
+  const auto sent = std::ranges::count_if(programs.steps, [&](const ProgramStep& step) {
+    return step.program == fault.client && !step.arguments.empty() &&
+           absl::EqualsIgnoreCase(step.arguments[0], fault.command);
+  });
+  return static_cast<std::uint64_t>(sent) > fault.nth;
+}
+
 // `needed` is in the order of `Shrunk::needed`, and may be empty.
 Conditions ConditionsOfScript(const RunConfig& config,
                               const std::vector<std::optional<bool>>& needed) {
@@ -51,11 +74,13 @@ Conditions ConditionsOfScript(const RunConfig& config,
   const auto next_is_needless = [&] { return place < needed.size() && needed[place++] == false; };
   Conditions conditions;
   std::vector<std::pair<std::int64_t, std::string>> scheduled;
+  const std::int64_t end_ns = EndOfProgramFaults(config.script->programs);
   for (const ScheduleEntry& entry : config.schedule) {
     const AtTime* at = std::get_if<AtTime>(&entry.when);
     scheduled.emplace_back(
         at == nullptr ? config.time.horizon_ns : at->at_ns,
         DescribeEntry(WriteEntry(entry)) + (next_is_needless() ? " (not needed)" : ""));
+    if (at != nullptr && at->at_ns > end_ns) scheduled.pop_back();
   }
   for (const std::string& item : ItemsOf(written, "deviations"))
     conditions.faults.push_back(DescribeEntry(item) + (next_is_needless() ? " (not needed)" : ""));
@@ -64,9 +89,11 @@ Conditions ConditionsOfScript(const RunConfig& config,
   for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
   // Last, because a long list shows only its end, and these are the most likely cause.
   const ProgramScript& programs = config.script->programs;
-  for (const ProgramFault& fault : programs.faults)
-    conditions.faults.push_back(DescribeFault(fault, programs) +
-                                (next_is_needless() ? " (not needed)" : ""));
+  for (const ProgramFault& fault : programs.faults) {
+    const char* const remark = next_is_needless() ? " (not needed)" : "";
+    if (WasReached(fault, programs))
+      conditions.faults.push_back(DescribeFault(fault, programs) + remark);
+  }
   for (const std::string& item : ItemsOf(written, "operations"))
     conditions.operations.push_back(DescribeEntry(item));
   if (config.has_programs()) {

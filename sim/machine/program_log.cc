@@ -69,7 +69,7 @@ std::string QuoteValue(std::string_view bytes) {
       text += c == '"' || c == '\\' ? std::string{'\\', c} : std::string{c};
     }
   }
-  return text + "\"";
+  return WithShortEscapes(text) + "\"";
 }
 
 std::string DescribeCommand(const ArrivedCommand& command) {

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "sim/scenario/program_text.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -66,6 +67,8 @@ class ProgramLineReader {
       const std::string_view first = TakeWord(rest);
       if (IsNumbered(first, 'c')) {
         AddClientNote(std::string(first), rest);
+      } else if (first == "lease") {
+        AddLeaseNote(rest);
       } else if (first == "fault") {
         Add(ProgramLine::Kind::kTrouble, "", Cat("fault: ", rest));
       } else if (first == "dies," || first == "stops:") {
@@ -76,6 +79,7 @@ class ProgramLineReader {
       }
     }
     for (const StateChange& change : step.changes) {
+      AddMode(change);
       const bool is_elected =
           change.after.starts_with("leader") && !change.before.starts_with("leader");
       if (is_elected && change.group != "sys" && !led_.insert(change.group).second)
@@ -96,6 +100,51 @@ class ProgramLineReader {
     std::optional<std::size_t> halted;   // the pause or kill that lasts
     std::int64_t last_end_ns = 0;
   };
+
+  struct Lease {
+    std::string holder;
+    std::uint64_t ttl_ms = 0;
+    std::int64_t renewed_ns = 0;
+    bool is_revoked = false;
+  };
+
+  // By its ID in a request or reply.
+  Lease& LeaseIn(std::string_view text) {
+    text.remove_prefix(std::min(text.find("ID: "), text.size()));
+    TakeWord(text);
+    return leases_[std::string(TakeWord(text))];
+  }
+
+  // "7 of g0 is renewed"
+  void AddLeaseNote(std::string_view note) {
+    const std::string id(TakeWord(note));
+    Lease& lease = leases_[id];
+    TakeWord(note);
+    TakeWord(note);
+    if (TakePrefix(note, "is granted for ")) lease = {"", LeadingNumber(note)};
+    const auto age_ms = static_cast<std::uint64_t>(here_.end_ns - lease.renewed_ns) / 1'000'000;
+    if (note != "ends") {
+      lease.renewed_ns = here_.end_ns;
+    } else if (!lease.is_revoked || age_ms >= lease.ttl_ms) {
+      Add(ProgramLine::Kind::kTrouble, "",
+          Cat("lease ", id, lease.holder.empty() ? "" : " of ", lease.holder,
+              " expires: its TTL is ", lease.ttl_ms, " ms, and it was not renewed after ",
+              SecondsText(lease.renewed_ns)));
+    }
+  }
+
+  // When the first node enters an era.
+  void AddMode(const StateChange& change) {
+    const std::size_t at = change.after.find(" era ");
+    if (at == std::string::npos) return;
+    const std::pair now(LeadingNumber(change.after.substr(at + 5)),
+                        change.after.find(" mode eventual") != std::string::npos);
+    auto& known = modes_[change.group];
+    if (now <= known || std::exchange(known, now).second == now.second) return;
+    Add(ProgramLine::Kind::kNews, "",
+        Cat(names_.Long(change.group), now.second ? kBecomesEventual : " becomes strong"))
+        .group = change.group;
+  }
 
   ProgramLine& Add(ProgramLine::Kind kind, const std::string& client, std::string_view what) {
     ProgramLine& line = lines_.emplace_back(here_);
@@ -120,6 +169,7 @@ class ProgramLineReader {
       return AddOther(program, client, note);
     }
     call.what = note;
+    if (note.starts_with("Lease.LeaseRevoke ")) LeaseIn(note).is_revoked = true;
     if (program.pending.size() == kMaxPending) program.pending.erase(program.pending.begin());
     program.pending.push_back(std::move(call));
   }
@@ -163,7 +213,9 @@ class ProgramLineReader {
     }
     line.step = here_.step;
     line.end_ns = here_.end_ns;
-    line.result = PlainResult(note.substr(std::min(line.what.size() + 4, note.size())));
+    line.result =
+        WithShortEscapes(PlainResult(note.substr(std::min(line.what.size() + 4, note.size()))));
+    if (line.what.starts_with("Lease.LeaseGrant ")) LeaseIn(line.result).holder = line.client;
     if (!line.result.starts_with("ok")) line.kind = ProgramLine::Kind::kTrouble;
     if (line.what.starts_with("SIM.SLEEP ")) {
       program.sleeps.push_back(lines_.size());
@@ -211,6 +263,8 @@ class ProgramLineReader {
   ProgramLine here_;
   std::vector<ProgramLine> lines_;
   std::map<std::string, Program> programs_;
+  std::map<std::string, Lease> leases_;
+  std::map<std::string, std::pair<std::uint64_t, bool>> modes_;  // the era, and if it is eventual
   std::set<std::string> led_;  // the groups that have had a leader
 };
 

@@ -7,18 +7,22 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "sim/report/timeline.h"
 
 namespace quorate::sim {
 
+// How the line about a change of mode ends. Such a line has a group, but no client.
+inline constexpr std::string_view kBecomesEventual = " becomes eventual";
+
 struct ProgramLine {
   enum class Kind : std::uint8_t {
     kFolded,   // a poll, or a wait between polls
     kCommand,  // with a reply that is no error; a watch event; a regular exit
-    kNews,     // a new leader, a reconnect, or a node's restart
-    kTrouble,  // a fault, an error or an unknown outcome
+    kNews,     // a new leader, a reconnect, a node's restart, or a change of mode
+    kTrouble,  // a fault, a lease's expiry, an error or an unknown outcome
   };
   Kind kind = Kind::kCommand;
   std::size_t step = 0;     // position in the timeline

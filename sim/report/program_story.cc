@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <numeric>
+#include <set>
 
 #include "sim/scenario/text.h"
 
@@ -66,6 +67,7 @@ std::string BusiestGroup(const std::vector<ProgramLine>& lines) {
   std::map<std::string, std::size_t> commands;
   std::string busiest;
   for (const ProgramLine& line : lines) {
+    if (line.client.empty()) continue;
     if (!line.group.empty() && ++commands[line.group] > commands[busiest]) busiest = line.group;
   }
   return busiest;
@@ -96,6 +98,32 @@ std::string RenderRows(const std::vector<std::size_t>& chosen,
   return text;
 }
 
+// A line for each namespace that the programs used and that was not always strong.
+std::string RenderModes(const std::vector<ProgramLine>& lines, const GroupNames& names) {
+  std::map<std::string, std::string> periods;
+  std::set<std::string> used;
+  for (const ProgramLine& line : lines) {
+    if (line.group.empty()) continue;
+    std::string& text = periods[line.group];
+    if (!line.client.empty()) {
+      used.insert(line.group);
+    } else {
+      text += Cat(!line.what.ends_with(kBecomesEventual) ? " to "
+                  : text.empty()                         ? " from "
+                                                         : " and from ",
+                  SecondsText(line.begin_ns));
+    }
+  }
+  std::string text;
+  for (const std::string& group : used) {
+    if (periods[group].empty()) continue;
+    text += Cat("Mode:              ", Printable(names.Long(group)), " was eventual",
+                CutText(periods[group], kMaxStoryWidth),
+                ": reads can be stale, and of concurrent writes only one survives\n");
+  }
+  return text;
+}
+
 std::string RenderProgramLines(const Timeline& timeline) {
   const std::vector<ProgramLine> lines = ToldLinesOf(timeline);
   if (lines.empty()) return "";
@@ -105,12 +133,12 @@ std::string RenderProgramLines(const Timeline& timeline) {
   bool has_others = false;
   for (const std::size_t position : chosen) {
     const ProgramLine& line = lines[position];
-    has_others |= !line.group.empty() && line.group != group;
+    has_others |= !line.client.empty() && !line.group.empty() && line.group != group;
     rows.push_back({SecondsText(timeline.steps[line.step].ns),
                     line.node == 0 ? "" : Cat("n", line.node),
                     CutText(line.Text(timeline.names, group), kMaxStoryWidth)});
   }
-  return Cat("\nWhat the programs did",
+  return Cat(RenderModes(lines, timeline.names), "\nWhat the programs did",
              group.empty() ? "" : Cat(", in ", timeline.names.Long(group)),
              has_others ? " unless [named]" : "", ":\n", RenderRows(chosen, rows));
 }

@@ -150,6 +150,13 @@ std::string DescribeEntry(std::string_view json) {
   for (auto& [key, value] : FieldsOfObject(json)) {
     static const std::set<std::string> kLeading = {"at",  "on",   "do",  "node",   "client",
                                                    "nth", "link", "key", "serving"};
+    if (const std::uint64_t count = LeadingNumber(value); count >= 1'000) {
+      const std::uint64_t ns = value == Cat(count, "ns")   ? count
+                               : value == Cat(count, "us") ? count * 1'000
+                                                           : 0;
+      if (ns > 0)
+        value = ns < 1'000'000 ? Cat(ns / 1'000, "us") : SecondsText(static_cast<std::int64_t>(ns));
+    }
     if (kLeading.contains(key)) {
       lead[key] = std::move(value);
     } else if (key == "links" && lead["do"] == "cut") {
@@ -165,8 +172,6 @@ std::string DescribeEntry(std::string_view json) {
   const auto with = [&](const char* key, std::string_view before, std::string_view after = "") {
     return lead[key].empty() ? std::string() : Cat(before, CutText(lead[key], 120), after);
   };
-  if (const std::string& at = lead["at"]; at.ends_with("ns") && at.size() > 8)
-    lead["at"] = SecondsText(static_cast<std::int64_t>(LeadingNumber(at)));
   const char* const node = LeadingNumber(lead["node"]) > 0 ? " n" : " ";
   if (lead["do"].empty()) {
     parts[0] = Cat("frame #", lead["nth"], " of ", lead["link"]);

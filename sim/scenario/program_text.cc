@@ -7,6 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "engine/base/check.h"
 #include "engine/base/hex.h"
 #include "engine/rows/field_codec.h"
@@ -180,6 +181,15 @@ const char* NameOf(ProgramFault::Kind kind) {
   return JsonWords(kind).at(static_cast<std::size_t>(kind));
 }
 
+std::string WithShortEscapes(const std::string& text) {
+  return absl::StrReplaceAll(text, {{R"(\\)", R"(\\)"},
+                                    {R"(\x5c)", R"(\\)"},
+                                    {R"(\x22)", R"(\")"},
+                                    {R"(\x0a)", R"(\n)"},
+                                    {R"(\x0d)", R"(\r)"},
+                                    {R"(\x09)", R"(\t)"}});
+}
+
 std::string RenderCommand(const std::vector<std::string>& arguments) {
   constexpr std::size_t kMaxPlainBytes = 20;
   const auto is_plain = [](char c) {
@@ -191,7 +201,7 @@ std::string RenderCommand(const std::vector<std::string>& arguments) {
     const std::string word = text.empty() ? absl::AsciiStrToUpper(argument) : argument;
     const bool needs_quotes =
         word.empty() || word.size() > kMaxPlainBytes || !std::ranges::all_of(word, is_plain);
-    text += Cat(text.empty() ? "" : " ", needs_quotes ? RenderBytes(word) : word);
+    text += Cat(text.empty() ? "" : " ", needs_quotes ? WithShortEscapes(RenderBytes(word)) : word);
   }
   return text;
 }

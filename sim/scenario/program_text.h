@@ -24,5 +24,7 @@ std::string RenderCommand(const std::vector<std::string>& arguments);
 std::string RenderRequest(const ProgramStep& step);
 // "c0 loses the reply to its command #4, INCR "hits""
 std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs);
+// Replaces the hexadecimal escapes of quotes, backslashes and white space with those of C.
+std::string WithShortEscapes(const std::string& text);
 
 }  // namespace quorate::sim

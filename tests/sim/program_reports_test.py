@@ -202,6 +202,40 @@ class ProgramReportsTest(unittest.TestCase):
                                        r'.*c\1 reconnects to n\d.*Values of "hits".*the client did not learn the outcome')
         self.assertIn('`why` cannot branch', self.sim('why', 'quorate-sim-failures/safety-CHECK/shrunk.json', code=64))
 
+    def test_shrinking_stays_on_the_same_assertion(self):
+        check = self.program("hits = int(call('GET', 'hits'))\nassert hits < 10\nassert hits < 9")
+        self.suite(COUNT, '--check', check, scenario={'programs': {'lost_reply': 0.4}}, clients=1, code=1)
+        self.assertIn('assert hits < 10', self.story())
+        self.assertEqual(self.story().count('loses the reply'), 2)
+
+    def test_the_story_has_modes_readable_values_and_no_later_faults(self):
+        schedule = [{'at': at, 'do': 'pause', 'node': 3, 'for': '17930482ns'} for at in ('2s', '50s')]
+        self.suite("""
+            for mode in ('eventual', 'strong'):
+                call('NS.MODE', 'default', mode)
+                call('SIM.SLEEP', 3000)
+            call('SET', 'k', '{"a": 1}')
+            sys.exit(call('GET', 'k'))
+            """, '--shrink', 0, '--out', 'quorate-sim-failures', scenario={'schedule': schedule, 'time': {'horizon': '60s'}},
+                   clients=1, code=1)
+        story = self.story()
+        self.assertRegex(story, r'Faults: +at 2s: pause n3, for 0.017 s\nRun:')
+        self.assertRegex(story, r'Mode: +namespace default was eventual from \S+ s to \S+ s: ')
+        self.assertIn(r'SET "k" "{\"a\": 1}" -> ok', story)
+        self.assertIn(r'GET "k" -> ok "{\"a\": 1}"', story)
+
+    def test_the_story_tells_which_lease_expired(self):
+        self.suite(r"""
+            for path, body in (('grant', '{"ID": 7, "TTL": 5}'), ('grant', '{"ID": 8, "TTL": 5}'), ('revoke', '{"ID": 8}')):
+                own = _socket.socket()
+                own.connect(('127.0.0.1', int(os.environ['QUORATE_ETCD'].rsplit(':', 1)[1])))
+                own.sendall(f'POST /v3/lease/{path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}'.encode())
+                own.recv(1000)
+            sys.exit(call('SIM.SLEEP', 10000))
+            """, clients=1, code=1)
+        self.assertIn('lease 7 of c0 expires: its TTL is 5000 ms, and it was not renewed after ', self.story())
+        self.assertNotIn('lease 8', self.story())
+
     def test_a_namespace_of_the_setup_is_counted_and_named(self):
         setup = ['--setup', self.program("call('NS.CREATE', 'carts', 'eventual')")]
         client = "greeting = ('NS.USE', 'carts'); [retry('SET', 'cart', n) for n in range(3)]"
