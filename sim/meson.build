@@ -53,6 +53,8 @@ sim_batches = {
     'check/eras.cc',
     'check/eras_clients.cc',
     'check/eras_disks.cc',
+    'check/era_rows.cc',
+    'check/conflicts.cc',
     'check/eventual_txns.cc',
     'check/excuse.cc',
     'check/expiry.cc',

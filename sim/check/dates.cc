@@ -49,6 +49,9 @@ void Dates::OnAppended(GroupId group, const Entry& entry) {
       CheckAhead(group, "an expiry entry", expire->upto_ms, bound_);
       CheckVerified(group, "an expiry entry", expire->upto_ms);
     }
+  } else if (entry.kind == EntryKind::kStrip) {
+    if (const auto strip = DecodeStrip(entry.payload.bytes()))
+      CheckVerified(group, "a strip entry", Decoder(strip->end).BigU64());
   } else if (entry.kind == EntryKind::kSwitchStep) {
     if (const auto step = DecodeSwitchStep(entry.payload.bytes()))
       CheckAhead(group, "a step of a switch", step->date_ms, bound_ * 2);

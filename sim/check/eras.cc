@@ -131,6 +131,14 @@ void Eras::OnCollect(NodeId id, GroupId of, std::string_view payload) {
   }
 }
 
+void Eras::OnStrip(GroupId number, std::string_view payload) {
+  const Strip strip = DecodeStrip(payload).value_or(Strip());
+  const auto group = groups_.find({number, strip.era});
+  if (group == groups_.end() || group->second.ended) return;
+  std::uint64_t& latest_ms = group->second.latest_date_ms;
+  latest_ms = std::max(latest_ms, Decoder(strip.end).BigU64());
+}
+
 void Eras::OnState(NodeId id, EraId number, const VersionVector& merged, Index applied,
                    Digest state) {
   const auto group = groups_.find(number);

@@ -142,6 +142,7 @@ class Eras {
   void OnCut(GroupId group, std::string_view payload);
   // A replica lets go of tombstones as this entry of the namespace's log says.
   void OnCollect(NodeId node, GroupId group, std::string_view payload);
+  void OnStrip(GroupId group, std::string_view payload);
   // A state machine that has merged and applied so much has this digest.
   void OnState(NodeId node, EraId era, const VersionVector& merged, Index applied, Digest state);
   // A state machine that has merged so much, and applied all that was committed, answers a query so. Rows that were to be
@@ -164,7 +165,6 @@ class Eras {
 
     bool is_copy = false;
     bool lists_seen = false;  // it has the layout of cluster version 6
-    Stamp horizon = {};       // the latest of any replica when it was made
     bool is_put() const { return dot != OriginAt{} && refreshed == Version{} && !is_copy; }
     bool IsBefore(const Write& other) const {
       return std::tie(version, refreshed) < std::tie(other.version, other.refreshed);
@@ -172,6 +172,10 @@ class Eras {
   };
   // It has begun, and its namespace was not dropped. The functions below that name an era require this.
   bool IsTracked(EraId era) const { return IsKnown(era) && !groups_.at(era).dropped; }
+  // All writes that were made, by key. nullptr: it is not tracked, or a fork has made their versions ambiguous.
+  const std::map<std::string, std::vector<Write>>* WritesOf(EraId era) const {
+    return IsTracked(era) && groups_.at(era).branches.empty() ? &groups_.at(era).writes : nullptr;
+  }
   // The log index at which it ended.
   std::optional<Index> EndOf(EraId era) const { return groups_.at(era).ended; }
   // The entry of the write that the node acknowledged with this token.
@@ -226,7 +230,6 @@ class Eras {
     Stamp horizon;                     // no entry is made up to there any more
     std::uint64_t date_ms = 0;         // rows that were to be over by then are, everywhere,
     std::uint64_t latest_date_ms = 0;  // or by then at some node
-    std::map<Index, Entry> cleanups;   // the Collect and Strip entries that took effect
     std::vector<Acked> acked;
     VersionVector acked_by_majority;
     std::map<Asking, Fate> puts;

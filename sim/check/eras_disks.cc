@@ -375,7 +375,6 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
     Write made{dot, version, std::move(value), write.replaced, write.expiry_ms};
     made.is_copy = is_copy;
     made.lists_seen = !write.seen.empty();
-    made.horizon = group.horizon;
     if (write.is_refresh) {
       made.refreshed = std::exchange(made.version, write.value_version);
       // The fault `disk.other_row` flips a value's last bit, and a refresh repeats what its replica has.

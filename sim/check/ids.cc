@@ -183,8 +183,7 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kStoredRows, "STUB-1",
      "each stored row of an eventual era has the rank of the latest merged write, and is a stub "
      "exactly if the log has stripped it"},
-    {Check::kStripped, "STUB-2",
-     "while a majority is up, expired eventual keys lose their values within seconds"},
+    {Check::kStateBytes, "STUB-2", "a node's state store takes at most checks.state_bytes"},
     {Check::kRowCounts, "COUNT-1",
      "the keys, bytes and tombstones that an eventual replica reports follow from the writes that "
      "it has merged"},

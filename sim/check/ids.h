@@ -76,7 +76,7 @@ enum class Check : std::uint8_t {
   kCollected,
   kGarbageIsCollected,
   kStoredRows,
-  kStripped,
+  kStateBytes,
   kRowCounts,
   kConflictIsReal,
   kConflictIsListed,

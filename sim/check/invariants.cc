@@ -1,6 +1,8 @@
 #include "sim/check/invariants.h"
 
 #include "engine/replica.h"
+#include "sim/check/conflicts.h"
+#include "sim/check/era_rows.h"
 #include "sim/check/expiry.h"
 #include "sim/check/invariants/checkers.h"
 #include "sim/check/upgrade.h"
@@ -9,10 +11,16 @@ namespace quorate::sim {
 
 struct Invariants::Parts : Checkers {
   Parts(Verdicts& verdicts, const Options& options)
-      : Checkers(verdicts, options), expiry(verdicts, options.era.clock.bound), upgrade(verdicts) {}
+      : Checkers(verdicts, options),
+        era_rows(verdicts, eras),
+        conflicts(verdicts, eras),
+        expiry(verdicts, options.era.clock.bound),
+        upgrade(verdicts) {}
   GhostNode& At(NodeId id) { return cluster.Node(id); }
   GhostReplica& At(NodeId id, GroupId group) { return At(id).ReplicaOf(group); }
 
+  EraRowsCheck era_rows;
+  ConflictCheck conflicts;
   ExpiryCheck expiry;
   UpgradeCheck upgrade;
   std::vector<GroupView> views;  // reused by every step
@@ -24,6 +32,7 @@ Invariants::~Invariants() = default;
 
 void Invariants::OnBoot(NodeId id, const Recovered& recovered, BootNumber boot) {
   parts_->OnBoot(parts_->At(id), recovered, boot);
+  parts_->conflicts.OnBoot(id);
 }
 
 void Invariants::OnOptions(NodeId id, const Options& options) {
@@ -102,6 +111,7 @@ void Invariants::OnLogRead(NodeId node, PortRequest id, bool damaged, bool ok) {
 }
 
 void Invariants::OnMapRead(NodeId id, bool damaged, bool ok) {
+  if (damaged || !ok) parts_->conflicts.OnStateFault(id);
   parts_->damage.OnMapRead(parts_->At(id), damaged, ok);
 }
 
@@ -144,6 +154,8 @@ bool Invariants::HasDiverged(GroupId group) const {
 
 bool Invariants::has_any_diverged() const { return !parts_->snapshots.diverged().empty(); }
 Eras& Invariants::eras() { return parts_->eras; }
+EraRowsCheck& Invariants::era_rows() { return parts_->era_rows; }
+ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
 Dates& Invariants::dates() { return parts_->dates; }
 ExpiryCheck& Invariants::expiry() { return parts_->expiry; }
 UpgradeCheck& Invariants::upgrade() { return parts_->upgrade; }

@@ -22,7 +22,9 @@ struct Options;
 
 namespace quorate::sim {
 
+class ConflictCheck;
 class Dates;
+class EraRowsCheck;
 class Eras;
 class ExpiryCheck;
 class UpgradeCheck;
@@ -90,6 +92,8 @@ class Invariants {
   bool has_any_diverged() const;
   // These checkers have hooks of their own.
   Eras& eras();
+  EraRowsCheck& era_rows();
+  ConflictCheck& conflicts();
   Dates& dates();
   ExpiryCheck& expiry();
   UpgradeCheck& upgrade();

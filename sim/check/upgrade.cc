@@ -22,6 +22,13 @@ bool ReportsFullDisk(const Message& message) {
          has_flag(std::get_if<HeartbeatReply>(&message));
 }
 
+bool ListsSeenWrites(const OriginEntry& entry) {
+  EventualWrites writes;
+  return DecodeWrites(entry.payload.bytes(), writes) &&
+         std::ranges::any_of(writes,
+                             [](const EventualWrite& write) { return !write.seen.empty(); });
+}
+
 bool StartsSpans(const Txn& txn) {
   const history::Steps* const steps = HistoryRequestOf(txn);
   return steps != nullptr && std::ranges::any_of(*steps, [](const history::Step& step) {
@@ -55,6 +62,8 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
       ExpectRaised(replica, kClusterVersion4, NameOf(send->message.message));
     if (send != nullptr && std::holds_alternative<RowsRequest>(send->message.message))
       ExpectRaised(replica, kClusterVersion5, "RowsRequest");
+    if (send != nullptr && std::holds_alternative<ConflictsRequest>(send->message.message))
+      ExpectRaised(replica, kClusterVersion6, "ConflictsRequest");
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);
     if (forward == nullptr) continue;
     for (const ForwardedRequest& request : forward->requests)
@@ -65,6 +74,10 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
 void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) {
   if (std::holds_alternative<SetTimeFloor>(record))
     ExpectRaised(replica, kClusterVersion2, "time floor");
+  const auto* const origin = std::get_if<AppendOrigin>(&record);
+  if (origin != nullptr && committed_ < kClusterVersion6 &&
+      std::ranges::any_of(origin->entries, ListsSeenWrites))
+    ExpectRaised(replica, kClusterVersion6, "list of seen writes");
   const auto* append = std::get_if<AppendEntries>(&record);
   if (append == nullptr) return;
   for (const Entry& entry : append->entries) {
@@ -80,6 +93,10 @@ void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) 
 
 void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry& entry) {
   if (!IsKnownToVersion1(entry.kind)) ExpectRaised(replica, kClusterVersion2, NameOf(entry.kind));
+  if (entry.kind == EntryKind::kStrip ||
+      (entry.kind == EntryKind::kCollect &&
+       DecodeCollect(entry.payload.bytes()).value_or(Collect()).stores_horizon))
+    ExpectRaised(replica, kClusterVersion6, NameOf(entry.kind));
   const bool is_command =
       entry.kind == EntryKind::kCommand || entry.kind == EntryKind::kSizedCommand;
   Envelope envelope;

@@ -60,8 +60,14 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kClusterVersion:
     case EntryKind::kRetireOrigin:
     case EntryKind::kRelease:
-    case EntryKind::kStrip:
       break;
+    case EntryKind::kStrip: {
+      const std::optional<Strip> strip = DecodeStrip(entry.payload.bytes());
+      if (strip && mode_.mode == Mode::kEventual && mode_.phase <= Phase::kPredrain &&
+          strip->era == mode_.era)
+        collected_.push_back({{strip->era, ~std::uint64_t{0}, 0xffff}, strip->end});
+      break;
+    }
     case EntryKind::kCollect: {
       const std::optional<Collect> collect = DecodeCollect(entry.payload.bytes());
       const bool open = mode_.phase == Phase::kSteady || mode_.phase == Phase::kPredrain;

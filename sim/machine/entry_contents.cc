@@ -62,6 +62,9 @@ std::string EntryText(GroupId group, const Entry& entry) {
     if (const auto step = DecodeSwitchStep(bytes)) return StepText(*step);
   } else if (entry.kind == EntryKind::kExpire) {
     if (const auto expire = DecodeExpire(bytes)) return Cat("expire up to ", expire->upto_ms);
+  } else if (entry.kind == EntryKind::kStrip) {
+    if (const auto strip = DecodeStrip(bytes))
+      return Cat("strip up to ", Decoder(strip->end).BigU64());
   } else if (entry.kind == EntryKind::kSetQuota) {
     if (const auto set = DecodeSetQuota(bytes))
       return Cat("quota rows=", set->quota.rows, " bytes=", set->quota.bytes);

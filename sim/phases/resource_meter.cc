@@ -39,6 +39,16 @@ std::uint64_t StoredEntryBytes(const MemKv& log) {
   return bytes;
 }
 
+void CheckStateBytes(Verdicts& verdicts, const Machine& machine, std::int64_t limit) {
+  if (limit == 0) return;
+  std::uint64_t bytes = 0;
+  for (const auto& [key, value] : machine.disk().map.rows()) bytes += key.size() + value.size();
+  verdicts.Expect(Check::kStateBytes, bytes <= static_cast<std::uint64_t>(limit), [&] {
+    return absl::StrCat("n", machine.id().value(), " stores ", bytes,
+                        " bytes of state; the limit is ", limit);
+  });
+}
+
 }  // namespace
 
 ResourceMeter::ResourceMeter(Shared& shared)
@@ -48,6 +58,8 @@ void ResourceMeter::Measure(Machines& machines) {
   std::vector<ResourceCheck::Sample> samples;
   for (const std::unique_ptr<Machine>& machine : machines) samples.push_back(SampleOf(*machine));
   if (shared_.config.checks.invariants) check_.OnSamples(shared_.now(), samples);
+  for (const std::unique_ptr<Machine>& machine : machines)
+    CheckStateBytes(shared_.verdicts, *machine, shared_.config.checks.state_bytes);
   if (shared_.config.disk.capacity_bytes == 0) return;
   for (const std::unique_ptr<Machine>& machine : machines) MeasureDisk(*machine);
 }

@@ -349,6 +349,7 @@ struct CheckConfig {
   std::int64_t search_parts = 0;  // of runs: Wing–Gong–Lowe search too (a failing run always)
   std::int64_t search_steps = 0;  // then it is unknown
   std::int64_t log_bytes = 0;     // the most that a node's logs may take; 0 = not checked
+  std::int64_t state_bytes = 0;   // the same for its state store
   std::int64_t catch_up_ns = 0;   // the longest that a running node may lag; 0 = not checked
   CheckSet ignored;               // violations of these are counted and fail nothing
 };

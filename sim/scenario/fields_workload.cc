@@ -220,6 +220,10 @@ void AddCheckFields(std::vector<Field>& fields) {
                          Size("\"unlimited\"", 1),
                          "Maximum size of a node's log entries together, until time.horizon.");
   log_bytes.words = {{"unlimited", 0}};
+  Field& state_bytes =
+      Add(fields, "checks.state_bytes", InOut(Checks, &CheckConfig::state_bytes),
+          Size("\"unlimited\"", 1), "Maximum size of a node's state store, until time.horizon.");
+  state_bytes.words = {{"unlimited", 0}};
   Field& catch_up = Add(fields, "checks.catch_up", InOut(Checks, &CheckConfig::catch_up_ns),
                         {Unit::kDuration, "\"unlimited\"", Milliseconds(1).ns, kHour},
                         "Maximum time for which a running node may be more than two election "

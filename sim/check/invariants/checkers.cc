@@ -262,6 +262,7 @@ void Checkers::OnApply(const ObservedStep& step, const Apply& apply) {
   for (const Entry& entry : apply.entries) {
     if (apply.group != kSystemGroup) switch_marks.OnApply(id, apply.group, at, entry);
     if (entry.kind == EntryKind::kCollect) eras.OnCollect(id, apply.group, entry.payload.bytes());
+    if (entry.kind == EntryKind::kStrip) eras.OnStrip(apply.group, entry.payload.bytes());
     if (entry.kind == EntryKind::kSwitchStep) eras.OnCut(apply.group, entry.payload.bytes());
     at = Next(at);
   }

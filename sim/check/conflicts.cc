@@ -1,0 +1,124 @@
+#include "sim/check/conflicts.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "engine/rows/row.h"
+
+namespace quorate::sim {
+namespace {
+
+const Eras::Write* WriteWithVersion(const std::vector<Eras::Write>& writes,
+                                    const Version& version) {
+  const auto found = std::find_if(writes.rbegin(), writes.rend(),
+                                  [&](const Eras::Write& one) { return one.version == version; });
+  return found == writes.rend() ? nullptr : &*found;
+}
+
+// A write is made after its parent, so one pass finds all ancestors.
+bool DescendsFrom(const std::vector<Eras::Write>& writes, Version version,
+                  const Version& ancestor) {
+  for (auto write = writes.rbegin(); write != writes.rend() && version > ancestor; ++write) {
+    if (write->version == version) version = write->replaced;
+  }
+  return version == ancestor;
+}
+
+std::string WriteName(const Version& version) {
+  return absl::StrCat("the write of origin ", version.origin, " at ", version.ord);
+}
+
+}  // namespace
+
+void ConflictCheck::OnBoot(NodeId node) {
+  if (!processes_.insert_or_assign(node, Process()).second) has_restarted_ = true;
+}
+
+void ConflictCheck::OnWrite(NodeId node, GroupId group, std::span<const MapChange> changes) {
+  for (const MapChange& change : changes) {
+    if (change.table != Table::kLost || change.key.empty()) continue;
+    std::set<std::string>& own = processes_[node].positions[group];
+    if (!change.value) {
+      own.erase(change.key);
+    } else if (own.insert(change.key).second) {
+      recorded_[group].insert(change.key);
+      CheckRecord(node, group, change);
+    }
+  }
+}
+
+void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& change) {
+  const std::string stored = change.value.value_or("");
+  Version lost;
+  std::string_view name;
+  RowView record;
+  bool is_real = DecodeTombstoneKey(change.key, lost, name) && DecodeRow(stored, record);
+  const std::string key(name);
+  const auto* const all = eras_.WritesOf({group, record.version.era});
+  if (is_real && all == nullptr) return;
+  is_real =
+      is_real && all->contains(key) && lost.era == record.version.era && lost < record.version;
+  if (is_real) {
+    const std::vector<Eras::Write>& writes = all->at(key);
+    const Eras::Write* const loser = WriteWithVersion(writes, lost);
+    const Eras::Write* const winner = WriteWithVersion(writes, record.version);
+    is_real = loser != nullptr && winner != nullptr &&
+              !DescendsFrom(writes, record.version, lost) &&
+              record.expiry_ms % 4 == (loser->value ? 0U : 1U) + (winner->value ? 0U : 2U);
+  }
+  verdicts_.Expect(Check::kConflictIsReal, is_real, [&] {
+    return absl::StrCat("n", node.value(), " g", group.value(), ": wrongly records that ",
+                        WriteName(lost), " of ", key, " lost to ", WriteName(record.version));
+  });
+}
+
+void ConflictCheck::OnStateReplaced(NodeId node, GroupId group,
+                                    const std::map<std::string_view, std::string_view>& stored) {
+  Process& process = processes_[node];
+  if (process.has_fault || !process.positions.contains(group)) return;
+  const bool keeps_all = std::ranges::all_of(
+      process.positions[group], [&](const std::string& one) { return stored.contains(one); });
+  verdicts_.Expect(Check::kConflictIsListed, keeps_all, [&] {
+    return absl::StrCat("n", node.value(), " g", group.value(),
+                        ": loses conflict records when it installs a snapshot");
+  });
+}
+
+void ConflictCheck::OnEnd() {
+  for (const auto& [era, merged] : merged_) {
+    const auto* const all = eras_.WritesOf(era);
+    if (all == nullptr) continue;
+    for (const auto& [key, writes] : *all) CheckLosers(era, key, writes);
+  }
+}
+
+// A delete or an expired value may have been collected before the next write. After restarts, every replica may have merged
+// a write together with its origin's next one, which has seen it.
+void ConflictCheck::CheckLosers(EraId era, const std::string& key,
+                                const std::vector<Eras::Write>& writes) {
+  const VersionVector& merged = merged_.at(era);
+  std::set<Version> excused;
+  std::map<std::uint16_t, Version> last_of_origin;
+  Version winner;
+  Version last_without_seen;
+  for (const Eras::Write& write : writes) {
+    excused.insert(write.replaced);
+    if (!write.value || write.expiry_ms != 0) excused.insert(write.version);
+    if (!write.lists_seen) last_without_seen = std::max(last_without_seen, write.version);
+    if (merged.Holds(write.dot)) winner = std::max(winner, write.version);
+    if (has_restarted_ && write.is_put())
+      excused.insert(std::exchange(last_of_origin[write.version.origin], write.version));
+  }
+  for (const Eras::Write& write : writes) {
+    if (!write.is_put() || !merged.Holds(write.dot) || write.version <= last_without_seen ||
+        write.version == winner || excused.contains(write.version))
+      continue;
+    const bool is_recorded = recorded_[era.group].contains(TombstoneKey(write.version, key));
+    verdicts_.Expect(Check::kConflictIsListed, is_recorded, [&] {
+      return absl::StrCat("g", era.group.value(), ": no write of ", key, " saw ",
+                          WriteName(write.version), ", but no node has recorded its loss");
+    });
+  }
+}
+
+}  // namespace quorate::sim

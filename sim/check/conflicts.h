@@ -1,0 +1,49 @@
+// sim/check/conflicts.h — the conflict records that nodes store, against the writes that were made.
+//
+// Model: the truth is the tree of writes in which each one's parent is the version that it replaced. The checker does not read
+//   what the engine lists as seen. A record counts once any node has stored it, and that node must keep it across snapshots.
+// Reported ids: CONFLICT-1, CONFLICT-2.
+#pragma once
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "engine/map_port.h"
+#include "sim/check/eras.h"
+
+namespace quorate::sim {
+
+class ConflictCheck {
+ public:
+  ConflictCheck(Verdicts& verdicts, const Eras& eras) : verdicts_(verdicts), eras_(eras) {}
+
+  void OnBoot(NodeId node);
+  // Until its next boot, it may lose its records.
+  void OnStateFault(NodeId node) { processes_[node].has_fault = true; }
+  void OnWrite(NodeId node, GroupId group, std::span<const MapChange> changes);
+  void OnMerged(EraId era, const VersionVector& merged) { merged_[era] = merged; }
+  // `stored`: the new state's Table::kLost.
+  void OnStateReplaced(NodeId node, GroupId group,
+                       const std::map<std::string_view, std::string_view>& stored);
+  void OnEnd();
+
+ private:
+  struct Process {
+    bool has_fault = false;
+    std::map<GroupId, std::set<std::string>> positions = {};
+  };
+
+  void CheckRecord(NodeId node, GroupId group, const MapChange& change);
+  void CheckLosers(EraId era, const std::string& key, const std::vector<Eras::Write>& writes);
+
+  Verdicts& verdicts_;
+  const Eras& eras_;
+  bool has_restarted_ = false;  // any node
+  std::map<NodeId, Process> processes_;
+  std::map<GroupId, std::set<std::string>> recorded_;
+  std::map<EraId, VersionVector> merged_;  // by the replica that merged last
+};
+
+}  // namespace quorate::sim
