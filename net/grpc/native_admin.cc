@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/api/conflicts.h"
 #include "net/api/management.h"
 #include "net/api/readiness.h"
 #include "net/grpc/native_values.h"
@@ -175,6 +176,41 @@ void HandleCheckSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
   Inspect(rpc, [&rpc](GroupId, const Inspection& seen) { rpc.Reply(SwitchStatusOf(seen)); });
 }
 
+v1::ConflictsResponse ConflictsMessage(const api::Conflicts& conflicts) {
+  const auto fill = [&conflicts](const ConflictWrite& write, v1::ConflictsResponse::Write& out) {
+    out.set_time_ms(conflicts.TimeOf(write));
+    out.set_node(write.node.value());
+    out.set_origin(write.version.origin);
+    out.set_is_delete(write.is_delete);
+  };
+  v1::ConflictsResponse response;
+  for (const Conflict& record : conflicts.report.records) {
+    v1::ConflictsResponse::Record& out = *response.add_records();
+    out.set_key(record.key);
+    fill(record.loser, *out.mutable_loser());
+    if (record.winner.version != Version{}) fill(record.winner, *out.mutable_winner());
+    if (record.value) out.set_value(*record.value);
+  }
+  response.set_next(conflicts.report.next.value_or(""));
+  for (const ConflictReport::Member& member : conflicts.report.members) {
+    v1::ConflictsResponse::Totals& out = *response.add_members();
+    out.set_member(member.node.value());
+    out.set_kept(member.kept);
+    out.set_dropped(member.dropped);
+  }
+  for (const NodeId node : conflicts.report.missing) response.add_missing(node.value());
+  return response;
+}
+
+void HandleConflicts(Rpc& rpc, const v1::ConflictsRequest& request) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  auto list = api::ListConflicts(*group, request.cursor());
+  if (!list.ok()) return rpc.Fail(list.error());
+  RunOperation(rpc, std::move(*list),
+               [&rpc](const api::Conflicts& conflicts) { rpc.Reply(ConflictsMessage(conflicts)); });
+}
+
 void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
   if (reply.status == SwitchStatus::kOtherEpoch) {
     return rpc.Fail({ErrorCode::kWrongEpoch,
@@ -305,6 +341,7 @@ std::vector<Method> NativeAdminMethods() {
   return {MethodOf<HandleCreate>("quorate.v1.Namespaces.Create", Access::kAdmin),
           MethodOf<HandleList>("quorate.v1.Namespaces.List", Access::kOpen),
           MethodOf<HandleInspect>("quorate.v1.Namespaces.Inspect", Access::kRead),
+          MethodOf<HandleConflicts>("quorate.v1.Namespaces.Conflicts", Access::kRead),
           MethodOf<HandleDrop>("quorate.v1.Namespaces.Drop", Access::kAdmin),
           MethodOf<HandleCheckSwitch>("quorate.v1.Namespaces.CheckSwitch", Access::kAdmin),
           MethodOf<HandleStartSwitch>("quorate.v1.Namespaces.StartSwitch", Access::kAdmin),

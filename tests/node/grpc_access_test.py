@@ -33,7 +33,7 @@ METHODS = {
            'etcdserverpb.Maintenance': 'Status'},
     'outsider': {'quorate.v1.Namespaces': 'List', 'quorate.v1.Cluster': 'Members Status',
                  'grpc.reflection.v1.ServerReflection': 'ServerReflectionInfo'},
-    'reader': {'quorate.v1.KV': 'Get Range Watch', 'quorate.v1.Namespaces': 'Inspect', 'etcdserverpb.KV': 'Range',
+    'reader': {'quorate.v1.KV': 'Get Range Watch', 'quorate.v1.Namespaces': 'Inspect Conflicts', 'etcdserverpb.KV': 'Range',
                'etcdserverpb.Watch': 'Watch', 'etcdserverpb.Lease': 'LeaseTimeToLive LeaseLeases',
                'etcdserverpb.Maintenance': 'Alarm HashKV', 'v3electionpb.Election': 'Leader Observe'},
     'writer': {'quorate.v1.KV': 'Put Delete Txn Compact GrantLease RenewLease RevokeLease',
