@@ -213,8 +213,8 @@ constexpr CommandInfo kCommands[] = {
     {"multi", 1, kOpen, kNoKeys, "",
      "Starts a transaction: subsequent commands are queued until EXEC.", RunMulti},
     {"ns.conflicts", -2, kRead, kNoKeys, "name [from]",
-     "Lists the values that lost a conflict between concurrent writes, as seen by this node. The "
-     "lost_kept_ms setting controls how long they are kept.",
+     "Lists the eventual writes that lost to a concurrent write, as recorded by all members. The "
+     "second argument is the cursor of the next page, or LATEST.",
      RunShared<text::ListConflicts>},
     {"ns.create", 3, kAdmin, kNoKeys, "name strong|eventual",
      "Creates a namespace and returns its ID.", RunShared<text::Create>},

@@ -98,6 +98,11 @@ constexpr HelpTopic kTopics[] = {
      "  --watch   print the plan, each phase and the write pause, which is measured by deleting\n"
      "            a key that does not exist; exit code 1 if the switch is aborted",
      "ns mode carts strong --check\nns mode carts strong --watch"},
+    {"ns conflicts", "NAME", "list the eventual writes that lost to a concurrent write",
+     "It asks all members, and names those that do not reply. Each keeps its latest 10000 "
+     "records.\n"
+     "Lost values are listed only with the setting lost_kept_ms.",
+     "ns conflicts carts"},
     {"ns history", "NAME [on]", "show a strong namespace's history, or turn it on",
      "A history keeps past revisions and enables leases and the etcd API. It cannot be turned "
      "off.\n"

@@ -9,6 +9,7 @@ cli_lib = static_library(
   'bench.cc',
   'bring_up.cc',
   'connection.cc',
+  'conflicts.cc',
   'data_verbs.cc',
   'dev_cluster.cc',
   'dev_load.cc',

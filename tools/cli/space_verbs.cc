@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "tools/cli/asking.h"
+#include "tools/cli/conflicts.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/switch_watch.h"
 #include "tools/cli/verbs.h"
@@ -41,9 +42,9 @@ int RunSpaces(Args args, Form form) {
   const bool only_look = args.Has("--check");
   const bool follows = args.Has("--watch");
   const std::vector<std::string> retention = TakeHistoryOptions(args);
-  const std::string verb = args.Word("list, create, drop, info, mode or history");
+  const std::string verb = args.Word("list, create, drop, info, mode, history or conflicts");
   if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode" &&
-      verb != "history")
+      verb != "history" && verb != "conflicts")
     throw Usage("ns: unknown subcommand \"" + verb + "\"");
   if ((only_look || follows) && verb != "mode")
     throw Usage("--check and --watch apply only to `ns mode`");
@@ -63,6 +64,7 @@ int RunSpaces(Args args, Form form) {
   if (!action.empty()) command.push_back(action);
   command.insert(command.end(), retention.begin(), retention.end());
   args.End();
+  if (verb == "conflicts") return ListConflicts(asking, command[1], form);
   if (only_look) return CheckSwitch(asking, command[1], command[2], form);
   if (follows) return WatchSwitch(asking, command[1], command[2], form);
   if (verb == "mode") return RequestSwitch(asking, command[1], command[2], form);
