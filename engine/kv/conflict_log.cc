@@ -84,20 +84,36 @@ absl::Status ConflictLog::CountRecords() {
   return ScanRows(*map_, space_, {Table::kLost, first_, std::nullopt, kScanPage}, count);
 }
 
-// One batch, so that a crash leaves all records or none.
+// One batch, so that a crash leaves all records or none. Only a rebuilt state has records of its own.
 absl::Status ConflictLog::Copy(MapPort& map, const MapSpace& from, const MapSpace& to) {
+  const absl::StatusOr<ConflictLog> source = Open(map, from);
+  if (!source.ok() || source->kept_ + source->dropped_ == 0) return source.status();
+  absl::StatusOr<ConflictLog> log = Open(map, to);
+  if (!log.ok()) return log.status();
+  const bool has_own = log->kept_ > 0;
   std::vector<MapChange> changes;
-  std::uint64_t bytes = 0;
   const auto copy = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
-    bytes += row.key.size() + row.value.size();
+    absl::StatusOr<std::optional<std::string>> own = std::optional<std::string>();
+    if (has_own) own = map.Get(to, Table::kLost, row.key);
+    if (!own.ok()) return own.status();
+    if (own->has_value()) return ScanStep::kGoOn;
+    ++log->kept_;
+    log->bytes_ += row.key.size() + row.value.size();
     changes.push_back({Table::kLost, std::move(row.key), std::move(row.value)});
-    return bytes < 2 * kMaxBytes ? ScanStep::kGoOn
-                                 : ScanStep::kStop;  // older releases had no limit
+    // Older releases had no limit.
+    return log->bytes_ < 2 * kMaxBytes ? ScanStep::kGoOn : ScanStep::kStop;
   };
-  absl::Status scanned = ScanRows(map, from, {Table::kLost, {}, std::nullopt, kScanPage}, copy);
-  if (!scanned.ok() || changes.empty()) return scanned;
-  SOMETIMES(true, "era.conflicts_outlived_snapshot");
-  return map.Write(to, changes);
+  absl::Status scanned =
+      ScanRows(map, from, {Table::kLost, source->first_, std::nullopt, kScanPage}, copy);
+  if (!scanned.ok()) return scanned;
+  log->dropped_ = std::max(log->dropped_, source->dropped_);
+  log->newest_ = std::max(log->newest_, source->newest_);
+  log->first_ = std::min(log->first_, source->first_);
+  if (source->first_value_) log->first_value_ = log->first_;
+  if (source->stores_totals_ || log->stores_totals_)
+    changes.push_back({Table::kLost, {}, log->EncodeTotals()});
+  SOMETIMES(!changes.empty(), "era.conflicts_outlived_snapshot");
+  return changes.empty() ? absl::OkStatus() : map.Write(to, changes);
 }
 
 absl::StatusOr<std::uint64_t> ConflictLog::Add(const FoundConflicts& found,

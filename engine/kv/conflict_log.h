@@ -21,7 +21,7 @@ class ConflictLog {
   static constexpr std::uint64_t kMaxBytes = std::uint64_t{16} << 20;
 
   static absl::StatusOr<ConflictLog> Open(const MapPort& map, const MapSpace& space);
-  // Copies all records to a space that has none.
+  // Adds the records of `from` to those of `to`. The next `Add` enforces the limits.
   static absl::Status Copy(MapPort& map, const MapSpace& from, const MapSpace& to);
 
   // Appends the changes that store the conflicts, drop the oldest records beyond the limits, and remove the values that

@@ -68,6 +68,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"era.collected_in_parts",
        "an eventual era had more deleted or expired rows than one entry collects"},
       {"era.conflict", "an eventual write lost to a concurrent write"},
+      {"era.conflicts_outlived_snapshot",
+       "a node kept its conflict records when a snapshot replaced its state"},
       {"era.entries_dropped", "a replica compacted an origin's entries that every member holds"},
       {"era.entries_dropped_that_a_member_lacks",
        "a replica compacted entries that a member lacks, because they exceeded the retention "
@@ -113,6 +115,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"expiry.read_waited",
        "a linearizable read waited until the log had expired the keys that were due"},
       {"figure8.shape", "a leader held uncommitted entries of an older term that were on a quorum"},
+      {"expiry.stripped", "an expired row of an eventual era became a stub"},
+      {"expiry.stripped_on_arrival", "a write arrived after its expiry time had been stripped"},
       {"fork.beyond_repair", "the point at which an origin log has forked was compacted"},
       {"fork.branch_adopted", "a node gave up its branch of a forked origin log"},
       {"fork.era_ended", "a namespace switched to strong after one of its logs had forked"},

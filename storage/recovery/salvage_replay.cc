@@ -112,6 +112,7 @@ void SalvageReplay::ForceEra(std::uint32_t era) {
     if (is_eventual() && meta.history)
       meta.history->RestartAfter(history::Signed(meta.revision), meta.revision);
     meta.merged = {};
+    meta.cleanup = {};
     AdvanceEra(meta.mode, meta.mode.era + 1);
     if (!std::exchange(is_mode_inferred_, true))
       state_.losses.emplace_back("a mode switch; it has the mode of its last write");

@@ -119,7 +119,10 @@ absl::Status EstimatePosition(const StateCopy& rows, const RecoveredGroup* log, 
   meta.applied.index = applied;
   meta.revision = Revision(std::max(revision, applied.value()) + history::kRecoveryJump);
   const std::uint32_t era = std::max(meta.mode.era, copy.newest.era);
-  if (era != meta.mode.era) meta.merged = {};
+  if (era != meta.mode.era) {
+    meta.merged = {};
+    meta.cleanup = {};
+  }
   AdvanceEra(meta.mode, era);
   if (log == nullptr) return scanned;
   for (const RecoveredOrigin& origin : log->origins) {
