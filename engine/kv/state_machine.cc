@@ -446,6 +446,8 @@ absl::Status StateMachine::StripValues(const Entry& entry, Round& round) {
     const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowOverlay::Slot& slot = **found;
+    if (slot.stored_version() == Version{})
+      return absl::DataLossError("a stored expiry has no row");
     if (cleanup.horizon != 0 && slot.changed_by() < Behind(mode.era, Stamp(cleanup.horizon))) {
       SOMETIMES(true, "expiry.collected");
       round.rows.Delete(key, slot);

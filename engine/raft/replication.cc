@@ -93,9 +93,11 @@ DropReason ReasonOf(ProposeResult refusal) {
 bool Raft::ProposeOwn(StepContext& context, EntryKind kind, Payload payload) {
   Leader* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer || needs_state_) return false;
-  if (applied_.index < leader->own_entry) return false;
+  // Strip entries can follow each other without a pause, and would starve the others.
+  const bool takes_turns = kind != EntryKind::kStrip;
+  if (takes_turns && applied_.index < leader->own_entry) return false;
   AppendOwn(context, Entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)});
-  leader->own_entry = log_.last().index;
+  if (takes_turns) leader->own_entry = log_.last().index;
   context.out.events.touched.push_back(group_);
   return true;
 }

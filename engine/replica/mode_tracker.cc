@@ -176,6 +176,8 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
       });
     }
   }
+  if (slot != nullptr && waiting.kind == EntryKind::kStrip)
+    eras_.Run(context, *slot, [](Era& era, EraContext&) { era.OnStrip(); });
   if (slot != nullptr && waiting.kind == EntryKind::kRelease) {
     const std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
     if (release && release->era == slot->era.era() && !is_alone()) {

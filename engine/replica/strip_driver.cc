@@ -9,6 +9,7 @@ namespace quorate {
 namespace {
 
 constexpr Duration kStripEvery = Milliseconds(500);
+constexpr Duration kStripQueryTimeout = Seconds(10);  // the host may drop a query
 
 }  // namespace
 
@@ -46,7 +47,8 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   Progress& progress = groups_[group];
   if (progress.term != raft->term()) progress = {.term = raft->term()};
   if (raft->applied() < progress.entry) return later;
-  const bool continues = progress.query == PortRequest() && next_ms <= progress.upto_ms;
+  if (progress.query != PortRequest() && now < progress.asked_at + kStripQueryTimeout) return later;
+  const bool continues = progress.entry != Index() && next_ms <= progress.upto_ms;
   if (!continues && progress.upto_ms != 0 && now < progress.asked_at + kStripEvery)
     return progress.asked_at + kStripEvery;
   const std::uint64_t written = slot->era.removable_writes();
@@ -62,15 +64,14 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   return later;
 }
 
-// If the entry is not proposed, the query stays in flight, and is repeated after the pause.
 bool StripDriver::OnAnswered(ReplicaContext& context, const Answered& answered) {
   const auto found = groups_.find(answered.group);
   if (found == groups_.end() || found->second.query != answered.id) return false;
   Raft& raft = context.groups.at(answered.group);
-  if (raft.ProposeOwn(context.step, EntryKind::kStrip, answered.answers.front().reply)) {
-    found->second.query = {};
-    found->second.entry = raft.log().last().index;
-  }
+  const bool is_proposed =
+      raft.ProposeOwn(context.step, EntryKind::kStrip, answered.answers.front().reply);
+  found->second.query = {};
+  found->second.entry = is_proposed ? raft.log().last().index : Index();
   return true;
 }
 

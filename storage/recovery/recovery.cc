@@ -157,6 +157,12 @@ absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const K
         });
     // A damaged state stays until another one has replaced it: it may hold the last copy of some rows.
     if (group != recovered->groups.end()) continue;
+    for (const RecoveredGroup& one : recovered->groups) {
+      // A snapshot had replaced it. A failed write also fails the drop.
+      if (one.group == space.group && space.generation < one.start.generation &&
+          one.applied != EntryId{})
+        ConflictLog::Copy(map, space, {one.group, one.start.generation}).IgnoreError();
+    }
     if (absl::Status dropped = map.Drop(space); !dropped.ok()) return dropped;
   }
   recovered->sizes = store.TakeSizes();
