@@ -33,6 +33,8 @@ struct AimedFaults::Fault {
 
 namespace {
 
+constexpr int kMaxAimedDraws = 4;  // to find parameters within the budget
+
 // Whether the node's disk permanently loses or changes data, in a way that no scrub repairs.
 bool DestroysData(const Action& action) {
   const auto* const crash = std::get_if<CrashAction>(&action);
@@ -64,6 +66,12 @@ AimedFaults::AimedFaults(Shared& shared, Wire& wire, Machines& machines, Clients
 }
 
 AimedFaults::~AimedFaults() = default;
+
+void AimedFaults::Start() {
+  FaultId id = kFirstAimedFault;
+  for (const PlannedDamage& damage : shared_.config.aim.damage)
+    shared_.queue.Push(damage.at_ns, {.slot = id++, .kind = EventKind::kFault});
+}
 
 bool AimedFaults::Concerns(const Trigger& trigger, GroupId group) const {
   return trigger.plan.is_in_any_group || clients_.GroupOf(trigger.plan.name_space) == group;
@@ -133,7 +141,8 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
       while (target.peer == target.node) target.peer = any_node();
       // Apart from all other events, because a replay may order simultaneous ones differently.
       at_ns += dice.Between(100, 900);
-      const auto id = static_cast<FaultId>(kFirstAimedFault + faults_.size());
+      const auto id = static_cast<FaultId>(kFirstAimedFault + shared_.config.aim.damage.size() +
+                                           faults_.size());
       shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
       faults_.push_back({plan, name, target, dice.Bits()});
       target.node = NodeId(target.node.value() % nodes + 1);
@@ -141,14 +150,21 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
   }
 }
 
+DataLoss::Hit AimedFaults::HitOf(const DamageAction& damage) const {
+  DataLoss::Hit hit{std::get<NodeId>(damage.node)};
+  DiskFaults& disk = machines_[shared_.EndpointOf(hit.node)]->disk_faults();
+  (damage.store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
+      disk.damage().KeysAt(damage.store, static_cast<std::uint64_t>(damage.salt));
+  return hit;
+}
+
 bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   if (IsOverBudget(action)) return shared_.config.aim.is_over_budget;
   const Endpoint endpoint = shared_.EndpointOf(node);
   DataLoss::Hit hit{node};
   if (const auto* damage = std::get_if<DamageAction>(&action)) {
-    (damage->store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
-        machines_[endpoint]->disk_faults().damage().KeysAt(
-            damage->store, static_cast<std::uint64_t>(damage->salt));
+    hit = HitOf(*damage);
+    if (shared_.data_loss.WouldLoseLastCopy(hit)) return false;
   } else if (DestroysData(action)) {
     const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
@@ -161,24 +177,38 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
 }
 
 void AimedFaults::Inject(FaultId id) {
-  constexpr int kMaxDraws = 4;
   if (injector_.is_frozen() || shared_.now() >= shared_.config.time.horizon_ns) return;
+  const std::vector<PlannedDamage>& damage = shared_.config.aim.damage;
+  if (id - kFirstAimedFault < damage.size()) return InjectDamage(id, damage[id - kFirstAimedFault]);
+  const std::size_t index = id - kFirstAimedFault - damage.size();
   // A copy, because an action may cause another step, which adds faults.
-  const Fault fault = faults_[id - kFirstAimedFault];
+  const Fault fault = faults_[index];
   AimDice dice(fault.seed);
   if (dice.OneIn(3)) clients_.Burst(fault.target.node, fault.plan.name_space);
-  for (int draw = 0; draw < kMaxDraws; ++draw) {
+  for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
     const Action action = DrawAimedAction(fault.name, fault.target, dice);
     // A node that has lost data takes no further part in the protocol.
     if (DestroysData(action) && draw == 0) continue;
     if (!IsWithinBudget(action, fault.target.node)) continue;
-    const ScheduleEntry entry{
-        AtTime{shared_.now()}, action,
-        TraitsOf(action).ends == Ends::kAtOnce ? 0 : fault.target.duration_ns};
-    if (shared_.recording != nullptr) shared_.recording->faults.push_back(entry);
-    if (schedule_.Apply(id, entry)) faults_[id - kFirstAimedFault].injected = action;
+    if (Apply(id, action, fault.target.duration_ns)) faults_[index].injected = action;
     return;
   }
+}
+
+void AimedFaults::InjectDamage(FaultId id, const PlannedDamage& planned) {
+  for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
+    const DamageAction damage{planned.node, planned.store, planned.salt + draw};
+    if (shared_.data_loss.WouldLoseLastCopy(HitOf(damage))) continue;
+    Apply(id, damage, planned.scrub_after_ns);
+    return;
+  }
+}
+
+bool AimedFaults::Apply(FaultId id, const Action& action, std::int64_t for_ns) {
+  const ScheduleEntry entry{AtTime{shared_.now()}, action,
+                            TraitsOf(action).ends == Ends::kAtOnce ? 0 : for_ns};
+  if (shared_.recording != nullptr) shared_.recording->faults.push_back(entry);
+  return schedule_.Apply(id, entry);
 }
 
 Counters AimedFaults::Pairs() const {

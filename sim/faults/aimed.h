@@ -18,6 +18,7 @@ class AimedFaults {
               ScheduledFaults& schedule);
   ~AimedFaults();
 
+  void Start();
   void AfterEvent(const Event& event);
   // For an event of kind kFault, whose slot is `id`.
   void Inject(FaultId id);
@@ -30,6 +31,9 @@ class AimedFaults {
 
   void OnSend(const Frame& frame);
   void OnStep(Trigger& trigger, NodeId node, NodeId receiver);
+  void InjectDamage(FaultId id, const PlannedDamage& planned);
+  bool Apply(FaultId id, const Action& action, std::int64_t for_ns);
+  DataLoss::Hit HitOf(const DamageAction& damage) const;
   bool Concerns(const Trigger& trigger, GroupId group) const;
   bool IsWithinBudget(const Action& action, NodeId node) const;
 
@@ -39,7 +43,7 @@ class AimedFaults {
   Injector& injector_;
   ScheduledFaults& schedule_;
   std::vector<Trigger> triggers_;
-  std::vector<Fault> faults_;  // by ID
+  std::vector<Fault> faults_;  // by ID, after those of the planned damage
 };
 
 }  // namespace quorate::sim

@@ -44,10 +44,10 @@ class FieldFiller {
 
   template <std::integral Number>
   void Fill(Number& number, const NumberFormat& format) {
-    constexpr std::int64_t kMaxCount = 400;
     std::int64_t value = 0;
     if (format.unit != Unit::kDuration) {
-      value = dice_.LogBetween(1, kMaxCount) - 1;
+      // Small enough for a port call, or large enough for the size of a frame.
+      value = dice_.OneIn(2) ? dice_.Between(0, 3) : dice_.LogBetween(4, 400);
     } else if (format.low >= 0) {
       value = target_.duration_ns / dice_.LogBetween(1, 16);
     } else {

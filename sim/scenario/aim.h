@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/base/strong.h"
+#include "sim/scenario/actions.h"
 
 namespace quorate::sim {
 
@@ -27,6 +27,15 @@ struct AimedStep {
   std::uint64_t seed = 0;  // of the faults' nodes, times and parameters
 };
 
+// Damage that starts a repair. Its place is chosen when it is due, so that some copy of everything is left.
+struct PlannedDamage {
+  std::int64_t at_ns;
+  NodeId node;
+  StorePart store;
+  std::int64_t salt;  // the first to try
+  std::int64_t scrub_after_ns;
+};
+
 struct Aim {
   bool is_on() const { return !steps.empty(); }
 
@@ -37,6 +46,7 @@ struct Aim {
   // Parallel to Fields(): the file or the command line has set it, so the generator does not.
   std::vector<bool> is_given;
   std::vector<AimedStep> plan;  // empty until a seed has made it
+  std::vector<PlannedDamage> damage;
 };
 
 // The actions that are faults. Those that Raft cannot tolerate are included only if `aim.is_over_budget`.

@@ -30,6 +30,7 @@ class AimGenerator {
     max_duration_ns_ = run_.Timeouts(dice_.OneIn(12) ? 24 : 5);
     for (const std::string& step : steps) AddProtocol(step);
     EndChaos();
+    if (MayUseLocks() && dice_.OneIn(12)) settings_.Set("workload.lock_clients", 3);
   }
 
  private:
@@ -128,6 +129,17 @@ class AimGenerator {
         dice_.Pick<std::string>({"crash", "crash", "crash", "crash", "isolate", "isolate",
                                  "isolate", "damage", "damage", "disk_stall", "clog"});
     return dice_.OneIn(2) && std::ranges::count(allowed, common) > 0 ? common : dice_.Pick(allowed);
+  }
+
+  // Locks need the default namespace to stay strong, and replace the clients of connections.
+  bool MayUseLocks() const {
+    const auto switches = [](const ScheduleEntry& entry) {
+      const auto* const request = std::get_if<OperationAction>(&entry.action);
+      return request != nullptr && request->op == ScheduledOp::kSwitchMode;
+    };
+    return std::ranges::none_of(scenario_.schedule, switches) &&
+           !settings_.IsGiven("workload.ops.switch_mode") &&
+           !settings_.IsGiven("workload.connections.clients");
   }
 
   void EndChaos() {

@@ -39,7 +39,9 @@ void CompactOften(AimedRunDraft& run) {
 
 void DamageStore(AimedRunDraft& run, NodeId node, StorePart store) {
   const std::int64_t salt = run.dice.Between(0, 999'999);
-  run.Do(DamageAction{node, store, salt}, run.timeout_ns / run.dice.LogBetween(4, 60));
+  std::vector<PlannedDamage>& all = run.scenario.aim.damage;
+  all.push_back({run.now_ns + 500 + 1'000 * std::ssize(all), node, store, salt,
+                 run.timeout_ns / run.dice.LogBetween(4, 60)});
 }
 
 std::int64_t StartElection(AimedRunDraft& run) {
@@ -169,6 +171,7 @@ std::int64_t StartRebuild(AimedRunDraft& run) {
   if (!run.dice.OneIn(5)) run.settings.SetBetween("cluster.options.snapshot_every", "3", "12");
   run.settings.SetBetween("cluster.options.log_keep", "1", "10", "0.3");
   run.settings.SetBetween("workload.keys", "30", "200");
+  run.settings.Set("workload.skew", R"({"one_of":[0,0,0.9]})");
   run.settings.SetBetween("workload.rate", "50/s", "90/s");
   if (IsFirstProtocol(run)) run.now_ns += run.Timeouts(1, 2);
   MaybeMakeLag(run);
@@ -195,6 +198,7 @@ std::int64_t StartLogRepair(AimedRunDraft& run) {
 std::int64_t StartUpgrade(AimedRunDraft& run) {
   RunInEitherMode(run);
   run.settings.Set("cluster.old_release_until", run.now_ns);
+  run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,5,5]})");
   AimedRunDraft later = run;
   for (std::uint32_t node = 1; node <= run.nodes; ++node) {
     later.Do(CrashAction{NodeId(node)}, run.timeout_ns / 20);

@@ -54,6 +54,7 @@ void SetKeyClients(AimSettings& it, AimDice& dice) {
   it.SetBetween("workload.keys", "2", "60");
   it.SetBetween("workload.move", "0.1", "0.6");
   it.SetBetween("workload.redis", "0.2", "1", "0.6");
+  it.Set("workload.value_bytes", R"(["8B",{"one_of":["40B","40B","64B","300B"]}])");
   it.Set("workload.ttl", R"({"dist":"log","min":"30ms","max":"4s"})");
   it.SetBetween("workload.ops.delete", "5", "25");
   it.SetBetween("workload.ops.expiring_put", "3", "25", "0.5");
@@ -84,6 +85,7 @@ void SetConnectionClients(AimSettings& it, AimDice& dice) {
   it.SetBetween("workload.rate", "15/s", "40/s");
   it.SetBetween("workload.keys", "2", "16");
   it.SetBetween("workload.etcd", "0.5", "1", "0.5");
+  it.SetBetween("workload.connections.slow_procedures", "0.05", "0.4", "0.6");
   if (dice.OneIn(2)) weigh({"watch_stream"}, "20", "100");
   if (dice.OneIn(3)) weigh({"read", "write", "wait"}, "10", "60");
   if (dice.OneIn(4)) weigh({"procedure"}, "10", "100");
@@ -95,6 +97,7 @@ void SetConnectionClients(AimSettings& it, AimDice& dice) {
 }
 
 void SetExtremes(AimSettings& it, AimDice& dice) {
+  it.SetBetween("cluster.options.log_cache_budget_bytes", "512B", "1MiB");
   if (dice.OneIn(6)) {
     it.Set("clocks.drift", R"({"swarm":["-50000ppm","50000ppm"]})");
     it.Set("clocks.mono_drift", R"({"swarm":["-50000ppm","50000ppm"]})");

@@ -175,6 +175,17 @@ bool DataLoss::IsWithinBudget(const Hit& hit, std::size_t max_states) const {
   });
 }
 
+bool DataLoss::WouldLoseLastCopy(const Hit& hit) const {
+  Disks disks = ReadDisks();
+  DiskRows& rows = disks.at(hit.node).rows;
+  rows.bad_log_keys.insert(hit.log_keys.begin(), hit.log_keys.end());
+  rows.bad_map_keys.insert(hit.map_keys.begin(), hit.map_keys.end());
+  return std::ranges::any_of(members_.groups(), [&](GroupId group) {
+    return group != kSystemGroup && FindLoss(CopiesOf(disks, group), ContextOf(group)) &&
+           !FindLoss(CopiesOf(ReadDisks(), group), ContextOf(group));
+  });
+}
+
 DataLoss::Disks DataLoss::ReadDisks() const {
   Disks disks;
   for (const auto& [node, read] : disks_) disks.emplace(node, read());

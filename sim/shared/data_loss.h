@@ -63,6 +63,8 @@ class DataLoss {
   // Whether afterwards at most `max_states` replicas of each namespace have a damaged state (0: a minority), and no repair
   // depends on one of those. They compact their logs without knowing of the damage.
   bool IsWithinBudget(const Hit& hit, std::size_t max_states) const;
+  // Whether the hit would take the last copy of something, in a namespace that has lost nothing yet.
+  bool WouldLoseLastCopy(const Hit& hit) const;
 
  private:
   using Disks = std::map<NodeId, Disk>;

@@ -115,6 +115,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   clients_.Start();
   random_faults_.Start();
   scheduled_faults_.Start();
+  aimed_faults_.Start();
   administrator_.Start();
   phases_.Start();
   MarkTracer marks;
