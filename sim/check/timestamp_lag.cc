@@ -39,7 +39,7 @@ void TimestampLagCheck::OnEffects(const Step& step, const Effects& effects) {
 
 void TimestampLagCheck::CheckTimestamp(const Step& step, Stamp stamp) {
   constexpr int kEnoughRoundTrips = 3;
-  constexpr Duration kFreshFor = Seconds(2);
+  constexpr Duration kFreshFor = quorate::Seconds(2);
   constexpr Duration kSlewAndRounding = Milliseconds(6);
   const std::int64_t allowed_ns =
       kSlewAndRounding.ns + step.now_ns / 1'000'000 * 2 * step.drift_ppm;
