@@ -163,6 +163,16 @@ std::uint16_t PortOf(const Fd& listener) {
   return ntohs(in.sin_port);
 }
 
+bool IsPortFree(std::uint16_t port, TimeWait time_wait) {
+  const Fd fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int reuses = time_wait == TimeWait::kIgnored ? 1 : 0;
+  setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &reuses, sizeof(reuses));
+  sockaddr_in address = {};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  return bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof(address)) == 0;
+}
+
 void PauseListening(const Fd& listener) { shutdown(listener.get(), SHUT_RD); }
 
 bool ResumeListening(const Fd& listener) { return listen(listener.get(), kBacklog) == 0; }

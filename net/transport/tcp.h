@@ -51,6 +51,9 @@ absl::StatusOr<Fd> Listen(const Endpoint& at);
 // On every address of the name that this machine has; at least one.
 absl::StatusOr<std::vector<Fd>> ListenOnAll(const Endpoint& at);
 std::uint16_t PortOf(const Fd& listener);
+// Whether a listener could have it on all IPv4 addresses. Closed connections hinder one that lacks SO_REUSEADDR.
+enum class TimeWait : std::uint8_t { kCounts, kIgnored };
+bool IsPortFree(std::uint16_t port, TimeWait time_wait);
 // It refuses connections and resets those that wait, but keeps its address.
 void PauseListening(const Fd& listener);
 // false: another program listens on the address now.

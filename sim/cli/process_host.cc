@@ -48,12 +48,12 @@ ProcessHost::~ProcessHost() {
 absl::Status ProcessHost::AddServices(std::uint32_t number,
                                       SupervisedProcess::Environment& environment) {
   while (ports_.size() < config_.services) {
-    absl::StatusOr<ServicePort> port = ServicePort::Reserve(config_.seed * kMaxProgramServices);
+    absl::StatusOr<ProcessPort> port = ProcessPort::Reserve(config_.seed * kMaxProgramServices);
     if (!port.ok()) return port.status();
     ports_.push_back(*std::move(port));
   }
   std::string ports;
-  for (const ServicePort& port : ports_) ports += Cat(ports.empty() ? "" : ",", port.number());
+  for (const ProcessPort& port : ports_) ports += Cat(ports.empty() ? "" : ",", port.number());
   environment.emplace_back("QUORATE_PORTS", ports);
   environment.emplace_back("QUORATE_SERVICES", Cat(config_.services));
   const ProgramRole role = RoleOfProgram(number, config_.clients);

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "sim/cli/process_clock.h"
+#include "sim/cli/process_port.h"
 #include "sim/cli/process_program.h"
-#include "sim/cli/service_port.h"
 #include "sim/client/program_host.h"
 #include "sim/scenario/config.h"
 
@@ -56,7 +56,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   const RunClock run_clock_{config_.epoch_ms};
   const std::string directory_;
   const std::int64_t horizon_ns_;
-  std::vector<ServicePort> ports_;
+  std::vector<ProcessPort> ports_;
   std::map<std::uint32_t, Program> programs_;
   std::int64_t now_ns_ = 0;
   bool are_all_settled_ = false;

@@ -1,7 +1,7 @@
-// sim/cli/service_port.h — a loopback port for one service, which stays its own through restarts.
+// sim/cli/process_port.h — a loopback port for one service, which stays its own through restarts.
 //
-// Model: the port is below the range that the kernel hands out by default. Parallel runs keep apart by holding an
-//   abstract Unix socket that is named after it.
+// Model: the port is below the range that the kernel hands out by default. Parallel runs keep apart by listening
+//   on a second port, at a fixed distance from it.
 #pragma once
 #include <cstdint>
 
@@ -10,10 +10,10 @@
 
 namespace quorate::sim {
 
-class ServicePort {
+class ProcessPort {
  public:
   // The same `seed` gives the same port, if that is free. Unavailable: none is.
-  static absl::StatusOr<ServicePort> Reserve(std::uint64_t seed);
+  static absl::StatusOr<ProcessPort> Reserve(std::uint64_t seed);
 
   std::uint16_t number() const { return number_; }
   // Finds out without connecting, which the service would notice.
