@@ -109,6 +109,18 @@ TEST(AvailabilityChecks, RequestsMustComplete) {
             "LIVE-8");
 }
 
+TEST(AvailabilityChecks, ALeaderWhoseLogHangsMustStepDown) {
+  const char* const stall =
+      R"({"at":"7s","do":"disk_stall","node":1,"store":"log","for":"1900ms"})";
+  const RunConfig config = ConfigOf(kLong, stall, R"("clients":3,"ops":{"put":1})");
+  const RunConfig expected = ConfigOf(kShort, stall, R"("clients":3)");
+  World world(config, 1, RunSettings{});
+  const RunGuard guard(world.shared().marks);
+  HungLeaderMonitor monitor(world.shared(), world.machines(), expected.cluster.options);
+  world.RunUntil([&] { monitor.OnLook({{false, true, true}, {0b110, 0b101, 0b011}}); });
+  EXPECT_EQ(world.shared().verdicts.first().value_or(Violation()).id, "LIVE-14");
+}
+
 TEST(AvailabilityChecks, ASlowLeaderMustHandOver) {
   EXPECT_EQ(Finding(R"(["2s","7500ms"])",
                     R"({"at":"7s","do":"disk_slow","node":1,"factor":40,"for":"9s"})",

@@ -29,6 +29,23 @@ TEST(ConfigurationChecks, OneVoterMorePasses) {
   EXPECT_GT(play.Checked(Check::kConfigurationChange), 0u);
 }
 
+// Nodes 1 and 2 are a quorum of the new voters, but not of the former four.
+TEST(ConfigurationChecks, AnEntryBeforeAChangeNeedsTheFormerVoters) {
+  Play play(4);
+  play.Elect(1, 1, {2, 3});
+  for (const std::uint32_t node : {2U, 3U}) play.Replicate(1, node);
+  play.Commit(1, 1);
+  play.Append(1, {CommandOfTerm(1, "a")});
+  play.Replicate(1, 2);
+  Configuration next = play.born_with();
+  next.incoming.pop_back();
+  next.epoch = 1;
+  Propose(play, next, 3);
+  EXPECT_CLEAN(play);
+  play.Commit(1, 2);
+  EXPECT_VIOLATES(play, "I-6b");
+}
+
 TEST(ConfigurationChecks, ASecondChangeWhileOneIsPendingIsRefused) {
   Play play;
   play.SettleWithCommands();

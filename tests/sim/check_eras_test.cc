@@ -147,6 +147,44 @@ TEST_F(ForkChecks, ACopyKeepsItsTimestamp) {
   EXPECT_EQ(found(), "FORK-2");
 }
 
+TEST_F(ForkChecks, TheOtherBranchIsNoCopy) {
+  Ask(kA, 1, RequestKind::kWrite, EncodeCommand(Put{"k", "w"}));
+  Tell(kA, 1, Shows({0, 80, 1}, std::nullopt), Vector(1));
+  EXPECT_EQ(found(), "");
+  Ask(kA, 2, RequestKind::kWrite, EncodeCommand(Put{"k", "w"}), {}, Copies(2));
+  Tell(kA, 2, Shows({0, 80, 1}, std::nullopt), Vector(1));
+  EXPECT_EQ(found(), "SW-7");
+}
+
+// Only A holds a write that it has acknowledged.
+class RemovalChecks : public EraChecks {
+ protected:
+  RemovalChecks() {
+    AskPut(kA, 1);
+    Make();
+    Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+  }
+  std::string RemoveA() {
+    Configuration rest = ConfigurationOf({kB, NodeId(3)});
+    rest.epoch = 1;
+    eras.OnMembers(kCarts, rest);
+    return found();
+  }
+};
+
+TEST_F(RemovalChecks, TheLeaversDiskIsNoCopy) { EXPECT_EQ(RemoveA(), "MEMBER-3"); }
+
+TEST_F(RemovalChecks, AHandoverPasses) {
+  Append(kB, 2, 1, PutEntry(70, "k", "v"));
+  eras.OnDurable(kB, PersistSeq(2));
+  EXPECT_EQ(RemoveA(), "");
+}
+
+TEST_F(RemovalChecks, ALostMemberTakesItsWritesAlong) {
+  eras.OnLost(kA);
+  EXPECT_EQ(RemoveA(), "");
+}
+
 TEST_F(EraChecks, WhatIsRightPasses) {
   AskPut(kA, 1);
   Make();

@@ -82,6 +82,14 @@ class VerdictsTest(unittest.TestCase):
         self.write(schedule=[{'at': '2s', 'do': 'wipe', 'node': node, 'for': '100ms'} for node in (1, 2)])
         self.assertRegex(self.simulate('run s.json --seeds 2 --first-seed 1'), '(?m)^excused: no quorum of 2 out of 3')
 
+    def test_an_excused_run_whose_data_exists_is_counted_by_its_limit(self):
+        for nodes, limits in (((1, 2), {'lost-quorum': 2}), ((1, 2, 3), {})):
+            self.write(schedule=[{'at': '2s', 'do': 'wipe', 'node': node, 'for': '100ms'} for node in nodes], workload={'clients': 0})
+            report = self.report(seeds=2)
+            self.assertEqual((report['verdicts'], report['known_limits']), ({'excused': 2}, limits))
+            self.assertEqual(report['findings'][0].get('known_limit'), next(iter(limits), None))
+            self.assertEqual('known limits lost-quorum 2' in self.simulate('run s.json --seeds 2 --first-seed 1'), bool(limits))
+
     def test_a_dead_spare_is_no_excuse(self):
         self.write(time={'horizon': '4s'}, cluster={'nodes': 4, 'spares': 1},
                    workload={'ops': {'put': 10, 'get': 10, 'replace_member': 2}},

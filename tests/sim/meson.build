@@ -11,6 +11,7 @@ sim_tests = [
   'check_edges_test',
   'check_excuse_test',
   'check_availability_test',
+  'check_final_test',
   'check_expiry_test',
   'check_ttl_test',
   'check_upgrade_test',
