@@ -40,9 +40,16 @@ std::vector<MemberProgress> Era::ProgressOfPeers() const {
 }
 
 std::size_t Era::HoldersOf(const VersionVector& seen) const {
-  return static_cast<std::size_t>(std::count_if(
-      peers_.begin(), peers_.end(),
-      [&seen](const Peer& peer) { return peer.applied > Index() && peer.have.Covers(seen); }));
+  // After a restore, a peer may hold other entries with the same sequence numbers.
+  const auto holds_own_branch = [&](const Peer& peer) {
+    if (restored_origin_ == OriginId() || seen.Of(restored_origin_) == OriginSeq()) return true;
+    return IsAdopted(restored_origin_)
+               ? peer.have.Holds(republished_)
+               : EndsAt(peer, restored_origin_, logs_.at(restored_origin_).last());
+  };
+  return static_cast<std::size_t>(std::ranges::count_if(peers_, [&](const Peer& peer) {
+    return peer.applied > Index() && peer.have.Covers(seen) && holds_own_branch(peer);
+  }));
 }
 
 EraFigures Era::Figures(WallTime date, NodeId rows_of) const {

@@ -166,6 +166,12 @@ void Era::Append(EraContext& context, OriginId origin, std::span<const OriginEnt
 
 void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
   if (message.adoptions < peer.adoptions) return;
+  // The first report on a link has tips. If it was lost, the entries that a later one counts may be of another branch.
+  const bool lacks_tips = context.sends_tips && !peer.has_reported && message.tips.empty();
+  const OriginSeq claimed = message.have.Of(own_);
+  if (lacks_tips && claimed > std::max(peer.have.Of(own_), at_boot_.Of(own_)) &&
+      claimed <= have_.Of(own_))
+    return;
   const bool has_adopted = std::exchange(peer.adoptions, message.adoptions) < message.adoptions;
   const bool may_hold_less = !std::exchange(peer.has_reported, true) || has_adopted;
   if (may_hold_less && context.sends_tips && !message.have.Covers(peer.have)) ForgetReports(peer);
@@ -247,8 +253,11 @@ void Era::OnTips(EraContext& context, Peer& peer, const EraHave& message) {
 }
 
 void Era::OnFork(EraContext& context, Peer& peer, OriginId origin) {
-  context.out.forked.push_back(origin);
-  if (origin == own_) has_lost_own_entries_ = true;
+  if (origin == own_) {
+    OnOwnEntriesLost(context);
+  } else {
+    context.out.forked.push_back(origin);
+  }
   if (!forks_.Add(peer.node, origin, context.now)) return;
   peer.tips_at = {};
   peer.tell = true;
@@ -257,6 +266,7 @@ void Era::OnFork(EraContext& context, Peer& peer, OriginId origin) {
 void Era::OnOwnEntriesLost(EraContext& context) {
   context.out.forked.push_back(own_);
   has_lost_own_entries_ = true;
+  restored_origin_ = own_;
 }
 
 bool Era::EndsAt(const Peer& peer, OriginId origin, const OriginPlace& place) {
@@ -341,6 +351,7 @@ bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) 
   adopted_.insert(origin);
   forks_.RemoveOrigin(origin);
   ++adoptions_;
+  if (origin == restored_origin_) republished_ = {own_, have_.Of(own_)};
   for (Peer& peer : peers_) {
     peer.pulls.erase(origin);
     peer.tips.erase(origin);

@@ -214,7 +214,7 @@ void Era::ResolveHeld(EraContext& context) {
     if (Contains(context.voters, self_)) by_voters = held;
     for (const Peer& peer : peers_) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
-      const bool counts = peer.members <= context.members_epoch && !forks_.Has(peer.node, own_);
+      const bool counts = peer.members <= context.members_epoch && !has_lost_own_entries_;
       held.push_back(counts ? peer.have.Of(own_) : OriginSeq());
       if (Contains(context.voters, peer.node)) by_voters.push_back(held.back());
     }
