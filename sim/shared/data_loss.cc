@@ -14,6 +14,17 @@ bool IsSureVoter(const CopyContext& context, NodeId node) {
                              [node](const NodeSet& voters) { return Contains(voters, node); });
 }
 
+// Then their rows can be merged, whatever their versions.
+bool AreInOneEventualEra(const std::vector<DiskCopy>& copies) {
+  std::set<std::uint32_t> eras;
+  for (const DiskCopy& copy : copies) {
+    if (!copy.state) continue;
+    if (!copy.state->is_eventual) return false;
+    eras.insert(copy.state->era);
+  }
+  return eras.size() == 1;
+}
+
 // A crash may take the state back this far.
 void RollBackToLogStart(DiskCopy& copy) {
   copy.state->applied = Index(copy.logs.at({}).start);
@@ -129,6 +140,8 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
     if (copy.state) copy.state->bad_rows.clear();
   }
   if (FindLoss(whole, context)) return true;
+  if (version >= kClusterVersion6 && AreInOneEventualEra(all) && !FindLoss(all, context))
+    return true;
   std::vector<DiskCopy> repaired = all;
   for (DiskCopy& copy : repaired) {
     if (copy.state && version >= kClusterVersion5) {
