@@ -6,7 +6,7 @@ namespace {
 constexpr HelpTopic kSubcommands[] = {
     {"run", "[PATH...]", "run many simulations, by default of the standard suite",
      R"(Runs N simulations of the given scenarios (files, or directories of *.json), or of the standard suite. Run i, counted
-from 0, uses seed S + i and file i modulo the number of files. Prints the result, with a replay command for the first
+from 0, uses seed S + i. The files take turns, by their `weight`. Prints the result, with a replay command for the first
 failures. The result does not depend on -j.
 
   --example NAME    run a bundled example: starter, three_zones, or lying_disk or two_zones, which fail by design

@@ -94,6 +94,12 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   Programs* const programs = world.clients().programs();
   if (programs != nullptr) programs->Finish(result.warnings);
   if (!world.phases().is_in_chaos()) {
+    const auto is_reached = [](const auto& pair) { return pair.second > 0; };
+    if (config.aim.is_on() && std::ranges::none_of(result.aimed, is_reached)) {
+      result.warnings.emplace_back(
+          "no aimed fault was injected: the step was not reached before time.horizon, or the "
+          "budget forbids the faults");
+    }
     ChaosOutcome outcome{world.phases().had_leader(), result.clients};
     if (programs != nullptr) outcome.programs_ended_ns = programs->clients_ended_ns();
     for (std::string& warning : WarningsOfRun(config, outcome))

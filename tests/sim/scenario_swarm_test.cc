@@ -29,6 +29,8 @@ constexpr auto kExemptions = std::to_array<Exemption>({
     {"format", "describes the file"},
     {"name", "describes the file"},
     {"about", "describes the file"},
+    {"weight", "describes the file"},
+    {"aim", "aimed.json draws from all of it"},
     {"resolved", "a resolved scenario draws nothing"},
     {"script", "a resolved scenario draws nothing"},
     {"expect", "says how a run is judged, not what happens in it"},

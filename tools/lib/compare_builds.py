@@ -9,6 +9,7 @@ import argparse
 import itertools
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -33,7 +34,18 @@ def digest_of(program, file, seed):
     return done.stdout.strip()
 
 
+def in_run_order(files):
+    """One cycle of a suite's runs, as in sim/cli/file_order.h."""
+    runs = []
+    for position, file in enumerate(files):
+        given = re.search(r'"weight"\s*:\s*(\d+)', pathlib.Path(file).read_text(encoding='utf-8'))
+        weight = int(given[1]) if given else 10
+        runs += [(k / weight, position) for k in range(weight)]
+    return [files[position] for _, position in sorted(runs)]
+
+
 def name_first_difference(programs, files, arguments):
+    files = in_run_order(files)
     for number in range(arguments.seeds):
         file, seed = files[number % len(files)], arguments.first_seed + number
         found = {program: digest_of(program, file, seed) for program in programs}
