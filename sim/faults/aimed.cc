@@ -168,6 +168,8 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   } else if (DestroysData(action)) {
     const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
+    // A restored node has lost data too.
+    if (shared_.has_restored_origins) return false;
     hit.fails_reads = true;
   } else {
     return true;
