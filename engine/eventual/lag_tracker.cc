@@ -53,6 +53,7 @@ std::optional<Stamp> LagTracker::OldestMissing(NodeId member, OriginId origin,
                                                std::optional<OriginSeq> held) const {
   const OriginSeq missing = Next(held.value_or(OriginSeq()));
   std::optional<Stamp> oldest;
+  Stamp earlier;
   const auto consider = [&](OriginSeq upto, Stamp stamp) {
     if (upto >= missing && stamp != Stamp()) oldest = std::min(oldest.value_or(stamp), stamp);
   };
@@ -62,6 +63,7 @@ std::optional<Stamp> LagTracker::OldestMissing(NodeId member, OriginId origin,
       oldest = span->first_stamp;
       if (span->first <= missing) return oldest;
     }
+    earlier = known.appended.StampBefore(missing);
     // A member of which nothing is known probably has what was written before this node's boot.
     if (held) {
       consider(known.start.seq, known.start.stamp);
@@ -70,7 +72,8 @@ std::optional<Stamp> LagTracker::OldestMissing(NodeId member, OriginId origin,
   }
   if (const auto relayed = relayed_.find({member, origin}); relayed != relayed_.end())
     consider(relayed->second.upto, relayed->second.oldest_missing);
-  return oldest;
+  if (!oldest) return std::nullopt;
+  return std::max(*oldest, earlier);  // the member may have advanced since the peer's report
 }
 
 }  // namespace quorate

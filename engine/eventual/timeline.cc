@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 
 namespace quorate {
 namespace {
@@ -41,10 +42,14 @@ void Timeline::Coarsen() {
 }
 
 std::optional<Timeline::Span> Timeline::SpanFrom(OriginSeq seq) const {
-  const auto span = std::partition_point(spans_.begin(), spans_.end(),
-                                         [seq](const Span& one) { return one.last < seq; });
+  const auto span = std::ranges::lower_bound(spans_, seq, {}, &Span::last);
   if (span == spans_.end()) return std::nullopt;
   return *span;
+}
+
+Stamp Timeline::StampBefore(OriginSeq seq) const {
+  const auto span = std::ranges::lower_bound(spans_, seq, {}, &Span::last);
+  return span == spans_.begin() ? Stamp() : std::prev(span)->last_stamp;
 }
 
 }  // namespace quorate

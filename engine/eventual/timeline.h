@@ -25,6 +25,8 @@ class Timeline {
   void Add(OriginSeq seq, Stamp stamp);
   // The span that has this entry, or else the next one.
   std::optional<Span> SpanFrom(OriginSeq seq) const;
+  // The end of the last span before this entry; 0: there is none.
+  Stamp StampBefore(OriginSeq seq) const;
   std::size_t size() const { return spans_.size(); }
 
   friend bool operator==(const Timeline&, const Timeline&) = default;

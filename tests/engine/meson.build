@@ -31,6 +31,7 @@ engine_tests = [
   'kv_txn_test',
   'lost_state_step_test',
   'mode_switch_many_test',
+  'lag_tracker_test',
   'mode_switch_test',
   'mode_test',
   'options_test',
