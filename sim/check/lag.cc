@@ -35,13 +35,16 @@ class LagCheck::Ledger {
       for (const LogRecord& record : persist->records) OnRecord(replica.self(), record);
     }
     if (eras_.empty()) return;
-    if (const auto* const frame = std::get_if<FrameReceived>(&input)) OnFrame(replica, *frame);
     Process& process = processes_[replica.self()];
     process.relays = replica.cluster_version() >= kClusterVersion6;
+    if (const auto* const frame = std::get_if<FrameReceived>(&input))
+      OnFrame(replica, *frame, now.mono);
+    for (const GroupId group : replica.touched()) FollowMembers(replica, group);
     if (now.mono < process.check_at) return;
     process.check_at = now.mono + replica.options().heartbeat;
-    for (auto& [id, era] : eras_) {
-      if (IsIn(replica, id)) CheckFigures(replica, id.first, era, now);
+    for (const auto& one : replica.groups()) {
+      if (Truth* const era = FollowMembers(replica, one.first))
+        CheckFigures(replica, one.first, *era, now);
     }
   }
 
@@ -52,6 +55,7 @@ class LagCheck::Ledger {
     VersionVector written = {};  // ever, so it holds no more
     // In this boot:
     std::map<OriginId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
+    NodeSet listens_to = {};
     Holdings heard = {};
     std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
   };
@@ -63,6 +67,7 @@ class LagCheck::Ledger {
     MonoTime booted_at = {};
     MonoTime check_at = {};
     bool relays = false;
+    std::map<NodeId, MonoTime> heard_at = {};
   };
   struct Bounds {
     std::uint64_t min_entries = 0;
@@ -71,10 +76,23 @@ class LagCheck::Ledger {
     Duration max_time = {};
   };
 
-  static bool IsIn(const Replica& replica, Id id) {
-    const Raft* const raft = replica.group(id.first);
-    const Era* const era = raft == nullptr ? nullptr : replica.era(id.first);
-    return era != nullptr && era->era() == id.second && !raft->replays();
+  // A node need not remember what it has heard under other members. Returns the era that it is in, if any.
+  Truth* FollowMembers(const Replica& replica, GroupId group) {
+    const Raft* const raft = replica.group(group);
+    const Era* const current = raft == nullptr ? nullptr : replica.era(group);
+    Truth* found = nullptr;
+    for (auto it = eras_.lower_bound({group, 0}); it != eras_.end() && it->first.first == group;
+         ++it) {
+      const bool is_in =
+          current != nullptr && current->era() == it->first.second && !raft->replays();
+      if (is_in) found = &it->second;
+      const NodeSet members = is_in ? raft->configuration().Members() : NodeSet();
+      Member& self = it->second.members[replica.self()];
+      if (std::exchange(self.listens_to, members) == members) continue;
+      self.heard.clear();
+      for (auto& other : it->second.members) other.second.owed.erase(replica.self());
+    }
+    return found;
   }
 
   void OnRecord(NodeId node, const LogRecord& record) {
@@ -94,15 +112,30 @@ class LagCheck::Ledger {
     run.second = OriginSeq(last);
   }
 
-  void OnFrame(const Replica& replica, const FrameReceived& frame) {
+  void OnFrame(const Replica& replica, const FrameReceived& frame, MonoTime now) {
+    if (frame.session == LinkSession() || frame.session != replica.peers().SessionOf(frame.from))
+      return;
+    processes_[replica.self()].heard_at[frame.from] = now;
     for (const PeerMessage& message : frame.messages) {
       const auto* const gossip = std::get_if<EraGossip>(&message.message);
       const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
-      if (have == nullptr || !IsIn(replica, {message.group, gossip->era})) continue;
-      Member& member = eras_[{message.group, gossip->era}].members[replica.self()];
-      member.heard[frame.from] = have->have;
-      if (have->tips.empty()) continue;
-      member.heard.merge(member.owed[frame.from]);
+      if (have != nullptr)
+        OnHave(eras_[{message.group, gossip->era}], replica.self(), frame.from, *have);
+    }
+  }
+
+  static void OnHave(Truth& era, NodeId node, NodeId from, const EraHave& message) {
+    for (auto& other : era.members) {
+      if (const auto owed = other.second.owed.find(node); owed != other.second.owed.end())
+        owed->second.erase(from);
+    }
+    Member& member = era.members[node];
+    if (!Contains(member.listens_to, from)) return;
+    member.heard[from] = message.have;
+    if (message.tips.empty()) return;
+    for (auto [third, held] : member.owed[from]) {
+      held.Meet(message.have);
+      if (third != node && Contains(member.listens_to, third)) member.heard.emplace(third, held);
     }
   }
 
@@ -145,17 +178,21 @@ class LagCheck::Ledger {
                             min, " and ", max);
       });
     };
+    Process& process = processes_[replica.self()];
     Duration worst{};
+    Duration silence{};
     for (const MemberLag& lag : figures.members) {
       const Bounds bounds = BoundsOf(era, replica.self(), lag.member, replica.clock().DateAt(now));
       expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
              lag.member);
       expect(lag.time.ns, bounds.min_time.ns, bounds.max_time.ns, " ns of lag for ", lag.member);
       worst = std::max(worst, lag.time);
+      const MonoTime heard_at =
+          process.heard_at.emplace(lag.member, process.booted_at).first->second;
+      if (lag.member != replica.self()) silence = std::max(silence, now.mono - heard_at);
     }
     // A silent member may have accepted writes.
-    const Duration uptime = now.mono - processes_[replica.self()].booted_at;
-    expect(figures.convergence_lag.ns, worst.ns, std::max(worst, uptime).ns,
+    expect(figures.convergence_lag.ns, worst.ns, std::max(worst, silence).ns,
            " ns of convergence lag at ", replica.self());
   }
 

@@ -53,6 +53,7 @@ StepObserver::StepObserver(const Hardware& hardware, Host& host, const Recovered
     watch.OnBoot(id_, recovered, boot);
     watch.OnOptions(id_, options);
     shared_.membership.OnBoot(id_, recovered);
+    shared_.lag.OnBoot(recovered, hardware.now().mono);
     watch.dates().OnDrift(hardware.clock.drift_ppm());
     watch.expiry().OnBoot(id_, hardware.clock.drift_ppm());
     watch.upgrade().OnBoot(id_, boot, options.max_cluster_version);
@@ -100,6 +101,7 @@ void StepObserver::AfterStep(const Input& input) {
     watch.expiry().OnEffects(id_, replica, effects);
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
+    if (!shared_.has_restored_origins) shared_.lag.OnStep(replica, input, now);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
   if (const char* const limit =

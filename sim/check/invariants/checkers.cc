@@ -236,9 +236,10 @@ void Checkers::OnEffect(const ObservedStep& step, const Effect& effect) {
                       eras.OnMapChosen(node.id, e.group);
                       machines.OnStateReplaced(node.ReplicaOf(e.group));
                     },
+                    [&](const MergeEntries& e) { CheckBatchSize(node, e); },
                     // A Persist is checked before the views, and a Reply when it leaves.
-                    Skip<Persist, Reply, ReadLog, ReadChunk, DropGeneration, Prepare, MergeEntries,
-                         ReadOrigin, FindWaste, Stop, RebuildStep>()};
+                    Skip<Persist, Reply, ReadLog, ReadChunk, DropGeneration, Prepare, ReadOrigin,
+                         FindWaste, Stop, RebuildStep>()};
   std::visit(route, effect);
 }
 

@@ -91,4 +91,15 @@ void CheckBatchSize(const GhostReplica& replica, const Apply& apply) {
                    options.max_apply_bytes);
 }
 
+void CheckBatchSize(const GhostNode& node, const MergeEntries& merge) {
+  if (merge.entries.size() < 2) return;
+  std::size_t keys = 0;
+  EventualWrites writes;
+  for (const OriginEntry& entry : merge.entries) {
+    if (DecodeWrites(entry.payload.bytes(), writes)) keys += writes.size();
+  }
+  node.Expect(Check::kMergeIsBounded, keys <= node.options.era.max_entries, "merges ", keys,
+              " keys at once");
+}
+
 }  // namespace quorate::sim
