@@ -73,6 +73,7 @@ class StatusPageTest(unittest.TestCase):
         self.assertEqual((rows['wishlists'][1], rows['default'][1], rows['wishlists'][6]), ('eventual', 'strong', '5'))
         self.assertIn('node 3: ', rows['wishlists'][4])
         self.assertIn('step 1 of 3', rows['wishlists'][5])
+        self.assertEqual([get(cluster, 1, '/conflicts/wishlists', f'{user}:secret').status for user in ('viewer', 'admin')], [403, 200])
 
         self.filter_by('Tenant-12')
         self.assertCountEqual([row[0] for row in self.rows('namespaces')], [f'tenant-12{digit}' for digit in range(10)])
