@@ -41,6 +41,15 @@ TEST(Settings, ComeFromAFileThenTheEnvironmentThenFlags) {
   EXPECT_EQ(settings.engine.log_keep, 10u);
 }
 
+TEST(Settings, TheLimitsOfASwitchFollowTheElectionTimeout) {
+  const auto era = [](std::string_view max_ms) {
+    return ReadSettings(And({"--election-timeout-max-ms", max_ms}), Words{}).value().engine.era;
+  };
+  EXPECT_EQ(era("450").fenced_most, Seconds(2));
+  EXPECT_EQ(era("3000").fenced_most, Seconds(12));
+  EXPECT_EQ(era("3000").predrain_most, Seconds(60));
+}
+
 TEST(Settings, AreReadAsTheyArePrinted) {
   const Settings settings =
       ReadSettings(And({"--allow-faults", "--election-timeout-max-ms=900"}), {}).value();
