@@ -11,7 +11,7 @@ namespace {
 // Without a fetch: the fence, the members' reports, and the next era.
 constexpr unsigned kRoundTrips = 3;
 // Of the slowest member, between the fence and the leader's decision, while clients write.
-constexpr std::int64_t kSyncsWhileFenced = 6;
+constexpr std::int64_t kSyncsWhileFenced = 10;
 
 struct SwitchPlan {
   SwitchStep step;

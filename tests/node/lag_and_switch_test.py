@@ -106,7 +106,7 @@ class ReportsTest(unittest.TestCase):
         self.assertGreater(json.loads(done.stdout.splitlines()[-1])['write_pause_ms'], fenced_ms - 700)
 
     def test_the_dry_run_predicts_that_syncs_are_too_slow(self):
-        self.start(slow_sync_ms=900)
+        self.start(slow_sync_ms=500)
         wait_until(lambda: self.quorate('ns', 'mode', 'carts', 'strong', '--check').returncode == 0, 'nothing blocks the switch')
         self.slow.symlink_to('node3/log')
 
