@@ -54,14 +54,16 @@ void WriteProbes::Run(const Endpoint& at) {
 }
 
 bool WriteProbes::Write(const Endpoint& at, std::optional<Connection>& connection) {
+  const bool is_first = !connection;
   for (bool is_last = false; !is_last; std::this_thread::sleep_for(kProbePause)) {
-    is_last = ends_ || !connection;
+    is_last = ends_ || is_first;
     absl::StatusOr<RespReply> reply = RespReply();
     if (!connection) {
       absl::StatusOr<Connection> opened = Connection::Open({at}, kProbeConnectMs, as_);
       reply = opened.ok() ? opened->Ask({"NS.USE", space_}, kProbeConnectMs) : opened.status();
       if (reply.ok() && !reply->is_error()) connection.emplace(*std::move(opened));
     }
+    is_last = is_last || !connection;
     if (connection) reply = connection->Ask({"DEL", key_}, kProbeMs);
     if (reply.ok() && !reply->is_error()) return true;
     if (!reply.ok()) connection.reset();
