@@ -5,6 +5,7 @@
 #include "sim/check/era_rows.h"
 #include "sim/check/expiry.h"
 #include "sim/check/invariants/checkers.h"
+#include "sim/check/timestamp_lag.h"
 #include "sim/check/upgrade.h"
 
 namespace quorate::sim {
@@ -15,6 +16,7 @@ struct Invariants::Parts : Checkers {
         era_rows(verdicts, eras),
         conflicts(verdicts, eras),
         expiry(verdicts, options.era.clock.bound),
+        timestamp_lag(verdicts, options.era.clock.bound),
         upgrade(verdicts) {}
   GhostNode& At(NodeId id) { return cluster.Node(id); }
   GhostReplica& At(NodeId id, GroupId group) { return At(id).ReplicaOf(group); }
@@ -22,6 +24,7 @@ struct Invariants::Parts : Checkers {
   EraRowsCheck era_rows;
   ConflictCheck conflicts;
   ExpiryCheck expiry;
+  TimestampLagCheck timestamp_lag;
   UpgradeCheck upgrade;
   std::vector<GroupView> views;  // reused by every step
 };
@@ -33,6 +36,7 @@ Invariants::~Invariants() = default;
 void Invariants::OnBoot(NodeId id, const Recovered& recovered, BootNumber boot) {
   parts_->OnBoot(parts_->At(id), recovered, boot);
   parts_->conflicts.OnBoot(id);
+  parts_->timestamp_lag.OnBoot(id);
 }
 
 void Invariants::OnOptions(NodeId id, const Options& options) {
@@ -78,6 +82,11 @@ void Invariants::OnStep(NodeId id, const Replica& replica, const Input* input,
     ViewOf(*raft, views[count++]);
   }
   OnStepViews(id, std::span(views.data(), count), ViewOf(replica), input, effects);
+  const TimestampLagCheck::Step step{id, parts_->cluster.now_ns, parts_->expiry.drift_ppm()};
+  const auto* const frame = std::get_if<FrameReceived>(input);
+  if (frame != nullptr && frame->session == replica.peers().SessionOf(frame->from))
+    parts_->timestamp_lag.OnFrame(step, *frame);
+  parts_->timestamp_lag.OnEffects(step, effects);
 }
 
 void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, const NodeView& whole,

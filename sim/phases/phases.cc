@@ -113,7 +113,8 @@ void Phases::EnterHealing() {
   injector_.Freeze();
   if (shared_.promise_broken) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
-    if (machine->space() != Space::kEnough) machine->SetSpace(Space::kEnough);
+    if (machine->space() != Space::kEnough || machine->headroom_bytes())
+      machine->SetSpace(Space::kEnough);
   }
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
@@ -749,6 +750,7 @@ void Phases::LookAtChaos() {
     LookForStandstill(sound);
     LookAtSwitches(sound);
     availability_.OnLook(sound);
+    serving_monitor_.OnLook(sound);
   }
   PollAgain(LookEvery());
 }

@@ -99,7 +99,9 @@ void ResourceMeter::MeasureDisk(Machine& machine) {
   const bool counts_inodes = machine.id().value() % 2 == 0;
   const DiskLevels levels = counts_inodes ? JudgeDisk({.inodes = machine.space()}, {}, supply)
                                           : JudgeDisk({.bytes = machine.space()}, supply, {});
-  machine.SetSpace(levels.space());
+  machine.SetSpace(
+      levels.space(),
+      JudgeDisk({.headroom_bytes = machine.headroom_bytes()}, supply, {}).headroom_bytes);
   if (!shared_.config.checks.invariants) return;
   CheckDiskReserve(shared_.verdicts, machine.id(),
                    {used, capacity, counts_inodes ? "inodes" : "bytes"}, machine.space());

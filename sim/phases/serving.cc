@@ -173,15 +173,15 @@ void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen&
   const std::size_t voters = raft.configuration().incoming.size();
   const Stamp before = std::exchange(seen.clock, era->clock().last());
   // An admitted write may wait for its timestamp.
-  if (TrueFor(seen.overfull_since, voters > 1 && bytes * voters > *headroom) <=
-      (machine.replica()->options().era.clock.bound + Seconds(1)).ns)
-    return;
-  shared_.verdicts.Expect(Check::kSpaceIsLeftForPeers, !HasPutAfter(log, before), [&] {
-    return absl::StrCat(NodeName(machine.id()), " accepts a put, although only it holds ", bytes,
-                        " bytes of group ", raft.group().value(), " and has ", *headroom,
-                        " bytes free for ", voters, " members");
-  });
-  ExpectAlarm(machine, "unreplicated_writes");
+  const bool is_overfull = TrueFor(seen.overfull_since, voters > 1 && bytes * voters > *headroom) >
+                           (machine.replica()->options().era.clock.bound + Seconds(1)).ns;
+  shared_.verdicts.Expect(
+      Check::kSpaceIsLeftForPeers, !is_overfull || !HasPutAfter(log, before), [&] {
+        return absl::StrCat(NodeName(machine.id()), " accepts a put, although only it holds ",
+                            bytes, " bytes of group ", raft.group().value(), " and has ", *headroom,
+                            " bytes free for ", voters, " members");
+      });
+  if (is_overfull) ExpectAlarm(machine, "unreplicated_writes");
 }
 
 void ServingMonitor::ExpectAlarm(const Machine& machine, const char* name) {
