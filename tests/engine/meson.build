@@ -29,6 +29,7 @@ engine_tests = [
   'kv_transfer_test',
   'kv_translate_test',
   'kv_txn_test',
+  'long_outage_test',
   'lost_state_step_test',
   'mode_switch_many_test',
   'lag_tracker_test',

@@ -188,6 +188,12 @@ inline LogPosition AnyLogPosition() {
 }
 inline OriginEntry AnyOriginEntry() { return {Any<Stamp>(), AnyPayload()}; }
 inline OriginPlace AnyOriginPlace() { return {Any<OriginSeq>(), Any<Stamp>(), Digest{AnyU64()}}; }
+inline std::optional<NoticeTiming> AnyNoticeTiming() {
+  if (AnyFlag()) return std::nullopt;
+  NoticeTiming timing{{static_cast<std::int64_t>(AnyU64() >> 2)}};
+  if (AnyFlag()) timing.echo = MonoTime{static_cast<std::int64_t>(AnyU64() >> 2)};
+  return timing;
+}
 inline EraGossip AnyGossip() {
   EraGossip gossip{static_cast<std::uint32_t>(AnyU64()), EraAsk{AnyU64()}};
   switch (AnySize(3)) {
@@ -284,7 +290,8 @@ inline Message MessageOfKind(std::size_t kind) {
       return ClockNotice{{static_cast<std::int64_t>(AnyU64() >> 2)},
                          AnyFlag()
                              ? std::optional(WallTime{static_cast<std::int64_t>(AnyU64() >> 2)})
-                             : std::nullopt};
+                             : std::nullopt,
+                         AnyNoticeTiming()};
     case 16:
       return InspectRequest{Any<RequestId>()};
     case 17:

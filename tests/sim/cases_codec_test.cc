@@ -115,6 +115,7 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
       {Persisted{PersistSeq(300)}, "05ac02"},
       {PersistFailed{PersistSeq(1)}, "0601"},
       {DiskSpace{Space::kLow}, "0701"},
+      {DiskSpace{Space::kLow, 5}, "07010105"},
       {StateBacklog{true}, "1701"},
       {LogDamaged{}, "18"},
       {StateDamaged{GroupId(2), Generation(3)}, "190203"},
