@@ -367,7 +367,8 @@ constexpr CheckRow kCheckRows[] = {
      "a node that serves an eventual namespace without a quorum reports that it is ready for "
      "eventual clients"},
     {Check::kAlarmIsRaised, "ALARM-1",
-     "a node raises an alarm in time if its log or state store hangs, or if it has no leader"},
+     "a node raises an alarm in time if its log or state store hangs, if it has no leader, or if "
+     "it refuses eventual writes for its timestamps or its unreplicated entries"},
     {Check::kAlarmHasCause, "ALARM-2",
      "no node of a cluster that has long been free of faults raises an alarm about a stall or a "
      "missing leader"},
