@@ -179,6 +179,7 @@ void WriteLayer::Table::SortSome() {
 
 void WriteLayer::OnTombstone(std::string_view table_prefix) {
   if (++tombstones_ < kTombstonesBeforeSorting) return;
+  last_table_->second.SortSome();  // garbage collection scans the tombstones themselves
   std::string rows(table_prefix);
   rows.back() = static_cast<char>(quorate::Table::kRow);
   if (const auto table = tables_.find(rows); table != tables_.end()) table->second.SortSome();
