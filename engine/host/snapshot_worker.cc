@@ -8,7 +8,7 @@ namespace {
 
 // In one piece of work.
 constexpr std::size_t kChunksCheckedAtOnce = 16;
-constexpr std::size_t kMaxBytesCheckedAtOnce = std::size_t{512} << 10;
+constexpr std::size_t kMaxBytesCheckedAtOnce = std::size_t{128} << 10;
 constexpr int kChunksReadAtOnce = 8;
 
 }  // namespace
