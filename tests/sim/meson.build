@@ -188,6 +188,10 @@ test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], 
 # The story, the warnings and the summary of `quorate-sim test`.
 test('program_reports_test', isolated, args: [py.full_path(), files('program_reports_test.py'), quorate_sim], suite: 'tools', timeout: 300)
 
+# The clock of programs.
+libc_calls = executable('libc_calls', 'libc_calls.cc', override_options: test_options)
+test('program_time_test', isolated, args: [py.full_path(), files('program_time_test.py'), quorate_sim, libc_calls], suite: 'tools', timeout: 300)
+
 # What traces give to reports.
 test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: ['unit', 'sim'])
 

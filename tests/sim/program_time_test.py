@@ -1,0 +1,160 @@
+#!/usr/bin/env python3
+"""The clock and the date of programs under `quorate-sim test`, and the clock library against the real C library.
+
+usage: program_time_test.py QUORATE_SIM LIBC_CALLS
+"""
+import http.server
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import textwrap
+import threading
+import time
+import unittest
+
+SIM, LIBC_CALLS = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
+LIBRARY = """
+import os, sys, time, _socket
+link = _socket.socket()
+link.connect(('127.0.0.1', int(os.environ['QUORATE_URL'].rsplit(':', 1)[1])))
+
+def call(*words):
+    link.sendall(' '.join(map(str, words)).encode() + b'\\r\\n')
+    reply = link.recv(1000).split()[-1]
+    return int(reply[1:]) if reply[:1] == b':' else reply
+"""
+SHRUNK = 'quorate-sim-failures/safety-CLIENT/shrunk.json'
+
+
+class SlowHandler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        time.sleep(0.2)
+        self.wfile.write(b'done')
+
+
+class ProgramTimeTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.scenario()
+
+    def scenario(self, **keys):
+        (self.directory / 's.json').write_text(json.dumps({'format': 1, 'about': 'A test.', **keys}))
+
+    def run_here(self, *words, code=0):
+        done = subprocess.run(list(map(str, words)), cwd=self.directory, text=True, capture_output=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def program(self, source):
+        (self.directory / 'p.py').write_text(LIBRARY + textwrap.dedent(source))
+        return f'{sys.executable} -IS p.py'
+
+    def suite(self, command, *words, clients=1, code=0):
+        return self.run_here(SIM, 'test', 's.json', '--client', command, '--clients', clients, '--seeds', 1, '--first-seed', 1,
+                             '--program-timeout', 60, *words, code=code)
+
+    def test_each_call_returns_what_the_real_library_returns(self):
+        real = self.run_here(LIBC_CALLS, 50)
+        self.suite(f'{LIBC_CALLS} 10000 | cat > calls.$$; mv calls.$$ calls', '-j', 1, '--concurrent')
+        simulated = [line.split('|') for line in (self.directory / 'calls').read_text().splitlines()]
+        self.assertNotRegex(real, 'WRONG|EARLY')
+        self.assertGreater(len(simulated), 100)
+        self.assertCountEqual([result for result, _ in simulated], [line.split('|')[0] for line in real.splitlines()])
+        self.assertEqual([result for result, late_ns in simulated if int(late_ns) > 50e6], [])
+
+    def test_no_two_readings_are_equal(self):
+        self.scenario(programs={'think': '0s'})
+        self.suite(self.program("""
+            for key in [time.time_ns() // 1000 for _ in range(20)]:
+                assert call('SETNX', key, 1)
+            for clock in (time.time, time.monotonic, time.perf_counter):
+                for wait in (lambda: time.sleep(0.01), lambda: call('SIM.SLEEP', 10)):
+                    readings = [clock() for _ in range(500)]
+                    assert readings == sorted(set(readings))
+                    wait()
+                    assert clock() - readings[-1] >= 0.01
+            """), clients=2)
+
+    def test_many_readings_keep_the_clock_near_that_of_the_cluster(self):
+        self.suite(self.program("""
+            readings = [time.time() for _ in range(150000)]
+            assert abs(call('SIM.TIME') - readings[-1] * 1000) < 4 and readings[-1] - readings[0] < 1
+            """))
+
+    def test_files_age_on_the_simulated_clock_of_all_programs(self):
+        client = self.program("""
+            def age(path):
+                return time.time() - os.path.getmtime(path)
+            assert sys.argv[1:] or 0 <= age('p.py') < 600
+            os.chdir(os.environ['QUORATE_DIR'])
+            assert 100 <= age('old') < 101
+            for _ in range(3):
+                os.close(os.open('lock', os.O_CREAT | os.O_EXCL))
+                assert 0 < age('lock') < 0.01
+                time.sleep(60)
+                assert 60 < age('lock') < 61
+                os.unlink('lock')
+            """)
+        setup = ('--setup', 'echo > $QUORATE_DIR/old; sleep 100')
+        self.suite(client, *setup)
+        self.suite(client + ' past', *setup, '--date', '2001-02-03')
+
+    @unittest.skipUnless(shutil.which('openssl'), 'needs openssl')
+    def test_a_fresh_certificate_is_valid(self):
+        self.run_here(*'openssl req -x509 -newkey ed25519 -nodes -keyout key -out cert -subj /CN=test -days 1'.split())
+        self.suite('openssl verify -CAfile cert cert')
+
+    def test_the_replay_command_and_the_recording_repeat_the_date(self):
+        client = self.program("""
+            call('SET', 'k', 1, 'EXAT', int(time.time()) + 60)
+            assert 58 <= call('TTL', 'k') <= 60
+            sys.exit(f'now {time.time_ns()}')
+            """)
+        failure, replay = re.search(r'(now \d+) \| (.* --date \S*20\d\d-.*)', self.suite(client, code=1)).groups()
+        shutil.copy(self.directory / SHRUNK, self.directory)
+        self.assertIn('now 41024447', self.suite(client, '--date', '2099-12-31T23:59:00Z', code=1))
+        self.assertIn(failure, self.run_here('sh', '-c', replay, code=1))
+        self.assertIn(failure, self.run_here(SIM, 'test', 'shrunk.json', '--client', client, '--shrink', 0, code=1))
+        self.assertIn(failure, self.run_here(SIM, 'replay', 'shrunk.json', code=1))
+
+    def test_a_program_with_the_real_clock_has_the_date_of_the_cluster(self):
+        self.scenario(schedule=[{'at': '100ms', 'do': 'pause', 'node': 1, 'for': '1ms'}])
+        said = self.suite('env -u LD_PRELOAD ' + self.program("""
+            call('SET', 'k', 1, 'EXAT', int(time.time()) + 600)
+            sys.exit('in step' if 590 < call('PTTL', 'k') / 1000 < 700 else 'apart')
+            """), code=1)
+        self.assertRegex(said, r'in step \| .* --date now .*--real-time')
+        self.assertIn(' 0 faults', said)
+        self.assertIn('in step', self.run_here(SIM, 'replay', SHRUNK, code=1))
+
+    def test_a_malformed_date_is_refused(self):
+        for date in ('', 'today', '1999-12-31', '2100-01-01', '20-01-01', '2030-02-30', '2030-01-01T10:00:00', '2030-01-01T10:00:00ZZ'):
+            self.assertIn('--date', self.suite('true', '--date', date, code=64))
+
+    def test_a_timeout_waits_for_an_outside_server(self):
+        server = self.enterContext(http.server.ThreadingHTTPServer(('127.0.0.1', 0), SlowHandler))
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        self.suite(self.program(f"""
+            import concurrent.futures, select
+            def fetch(poller):
+                own = _socket.socket()
+                own.connect({server.server_address})
+                own.sendall(b'GET / HTTP/1.0\\r\\n\\r\\n')
+                if poller:
+                    poller.register(own, select.POLLIN)
+                    poller.poll()
+                return own.recv(10)
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                for poller in (None, select.poll(), select.epoll()):
+                    assert pool.submit(fetch, poller).result(timeout=30) == b'done'
+                assert not concurrent.futures.wait([pool.submit(time.sleep, 2000)], timeout=1000).done
+            """), '--concurrent')
+
+
+if __name__ == '__main__':
+    unittest.main()
