@@ -42,7 +42,9 @@ void Translate(dev_t device, ino_t inode, std::initializer_list<Time*> stamps, C
     const bool is_latest = real_ns == changed_ns;
     if (known.real_ns != real_ns || (change != Change::kUnknown && is_latest && i < 2)) {
       const bool is_given = change == Change::kTimesSet && !is_latest;
-      known.shown_ns = is_given ? real_ns : StartOf(CLOCK_REALTIME) + Now();
+      // Rounded down, or a new file would lie in the future of a clock in milliseconds.
+      const std::int64_t now_ns = StartOf(CLOCK_REALTIME) + Now() / kMillisecond * kMillisecond;
+      known.shown_ns = is_given ? real_ns : now_ns;
       known.real_ns = real_ns;
     }
     time->tv_sec = known.shown_ns / kSecond;
