@@ -108,11 +108,11 @@ class ProgramLineReader {
     bool is_revoked = false;
   };
 
-  // By its ID in a request or reply.
+  // By its ID in a request or reply, of gRPC or in JSON.
   Lease& LeaseIn(std::string_view text) {
-    text.remove_prefix(std::min(text.find("ID: "), text.size()));
-    TakeWord(text);
-    return leases_[std::string(TakeWord(text))];
+    constexpr std::string_view kDigits = "-0123456789";
+    text.remove_prefix(std::min(text.find_first_of(kDigits, text.find("ID")), text.size()));
+    return leases_[std::string(text.substr(0, text.find_first_not_of(kDigits)))];
   }
 
   // "7 of g0 is renewed"
@@ -169,7 +169,9 @@ class ProgramLineReader {
       return AddOther(program, client, note);
     }
     call.what = note;
-    if (note.starts_with("Lease.LeaseRevoke ")) LeaseIn(note).is_revoked = true;
+    if (const std::string_view name = TakeWord(note);
+        name == "Lease.LeaseRevoke" || name.ends_with("/lease/revoke"))
+      LeaseIn(note).is_revoked = true;
     if (program.pending.size() == kMaxPending) program.pending.erase(program.pending.begin());
     program.pending.push_back(std::move(call));
   }
@@ -215,7 +217,8 @@ class ProgramLineReader {
     line.end_ns = here_.end_ns;
     line.result =
         WithShortEscapes(PlainResult(note.substr(std::min(line.what.size() + 4, note.size()))));
-    if (line.what.starts_with("Lease.LeaseGrant ")) LeaseIn(line.result).holder = line.client;
+    if (line.what.starts_with("Lease.LeaseGrant ") || line.what.starts_with("/v3/lease/grant "))
+      LeaseIn(line.result).holder = line.client;
     if (!line.result.starts_with("ok")) line.kind = ProgramLine::Kind::kTrouble;
     if (line.what.starts_with("SIM.SLEEP ")) {
       program.sleeps.push_back(lines_.size());

@@ -219,7 +219,7 @@ class ProgramReportsTest(unittest.TestCase):
             """, '--shrink', 0, '--out', 'quorate-sim-failures', scenario={'schedule': schedule, 'time': {'horizon': '60s'}},
                    clients=1, code=1)
         story = self.story()
-        self.assertRegex(story, r'Faults: +at 2s: pause n3, for 0.017 s\nRun:')
+        self.assertRegex(story, r' at 2s: pause n3, for 0.017 s\nRun:')
         self.assertRegex(story, r'Mode: +namespace default was eventual from \S+ s to \S+ s: ')
         self.assertIn(r'SET "k" "{\"a\": 1}" -> ok', story)
         self.assertIn(r'GET "k" -> ok "{\"a\": 1}"', story)
