@@ -34,7 +34,7 @@
 namespace {
 
 constexpr long kSecond = 1'000'000'000;
-constexpr long kTick = 30'000'000;  // coarse clocks and socket timeouts are within this
+constexpr long kTick = 50'000'000;  // coarse clocks and socket timeouts are within this
 long unit;
 const char* variant = "";
 

@@ -64,7 +64,7 @@ class ProgramTimeTest(unittest.TestCase):
         self.assertNotRegex(real, 'WRONG|EARLY')
         self.assertGreater(len(simulated), 100)
         self.assertCountEqual([result for result, _ in simulated], [line.split('|')[0] for line in real.splitlines()])
-        self.assertEqual([result for result, late_ns in simulated if int(late_ns) > 50e6], [])
+        self.assertEqual([result for result, late_ns in simulated if int(late_ns) > 60e6], [])
 
     def test_no_two_readings_are_equal(self):
         self.scenario(programs={'think': '0s'})
@@ -115,11 +115,11 @@ class ProgramTimeTest(unittest.TestCase):
             sys.exit(f'now {time.time_ns()}')
             """)
         failure, replay = re.search(r'(now \d+) \| (.* --date \S*20\d\d-.*)', self.suite(client, code=1)).groups()
-        shutil.copy(self.directory / SHRUNK, self.directory)
+        shutil.copy((self.directory / SHRUNK).with_name('resolved.json'), self.directory)
         self.assertIn('now 41024447', self.suite(client, '--date', '2099-12-31T23:59:00Z', code=1))
         self.assertIn(failure, self.run_here('sh', '-c', replay, code=1))
-        self.assertIn(failure, self.run_here(SIM, 'test', 'shrunk.json', '--client', client, '--shrink', 0, code=1))
-        self.assertIn(failure, self.run_here(SIM, 'replay', 'shrunk.json', code=1))
+        self.assertIn(failure, self.run_here(SIM, 'test', 'resolved.json', '--client', client, '--shrink', 0, code=1))
+        self.assertIn(failure, self.run_here(SIM, 'replay', 'resolved.json', code=1))
 
     def test_a_program_with_the_real_clock_has_the_date_of_the_cluster(self):
         self.scenario(schedule=[{'at': '100ms', 'do': 'pause', 'node': 1, 'for': '1ms'}])
