@@ -1,12 +1,15 @@
 /* When may a leader discard a damaged Raft entry? (docs/internals/adr/0019-damage-repair.md)
 
 Properties
-  committed_on_majority  A committed entry stays on the disks of a majority.
+  committed_on_majority  A committed entry stays on the disks of a majority of the old voters, or of the new ones.
   leader_complete        A leader has every entry that was committed in its term or an earlier one.
   entries_unique         An index and a term identify one entry.
 
 Bounds
-  NODES     voters
+  NODES     nodes
+  OLD, NEW  the voters before and after a membership change, as bit masks; 255: all nodes
+  CHANGE    the entry that holds the change
+  JOINT     1: it enters a joint configuration; 0: OLD and NEW differ by at most one voter
   TERMS     terms; node 0 leads term 0
   ENTRIES   entries per term; TERMS * ENTRIES <= 8
   UNSYNCED  the set of nodes that can have unsynced writes, as a bit mask; the others sync at once
@@ -16,12 +19,12 @@ Abstractions
   Entries are numbered in the order of their terms, and a log is a set of them. The larger mask is the more up-to-date log.
   Damage keeps the metadata, so it needs no state: any read may fail, and a later one may succeed.
   A node sends every reply that it could send. A message arrives at any later time, repeatedly, or never.
-  Left out: membership changes, compaction, snapshots, and the decision to stop.
+  Left out: a second membership change, leaders of release 0.3.0, compaction, snapshots, and the decision to stop.
 */
 #include "common.pml"
 
 mtype = { DAMAGED_IS_ABSENT, COUNTS_ITSELF, IGNORES_REPLY_TERM, REPLIES_BEFORE_SYNC, IGNORES_COMMIT,
-          FOLLOWER_DISCARDS, KEEPS_LEADING, VOTES_WITHOUT_ENTRY };
+          FOLLOWER_DISCARDS, KEEPS_LEADING, VOTES_WITHOUT_ENTRY, COMMITS_WITHOUT_OLD_VOTERS, IGNORES_OLD_VOTERS };
 hidden byte committed_on_majority, leader_complete, entries_unique;
 
 typedef Node {
@@ -36,14 +39,17 @@ typedef Term {
 }
 Node node[NODES];
 Term terms[TERMS];
-hidden byte i, t, count, entries;
+hidden byte i, t, count, entries, nodes;
 
 #define me node[n]
 #define my_term terms[me.term]
-#define MAJORITY (NODES / 2 + 1)
+#define IS_MAJORITY(set, voters) (2 * SIZE((set) & voters & (BIT(NODES) - 1)) > SIZE(voters & (BIT(NODES) - 1)))
+/* By the last configuration in that log. */
+#define IS_QUORUM(set, log) \
+  (HAS(log, CHANGE) -> IS_MAJORITY(set, NEW) && (!JOINT || IS_MAJORITY(set, OLD)) : IS_MAJORITY(set, OLD))
 #define UP_TO(log, e) ((log) & (BIT(e + 1) - 1))
 #define IS_SYNCED(n) (node[n].term == node[n].disk_term && node[n].log == node[n].disk_log)
-#define COUNT_NODES(condition) count = 0; EACH_NODE(i) { count = count + (condition) }
+#define COUNT_NODES(condition) nodes = 0; EACH_NODE(i) { nodes = nodes | ((condition) << i) }; count = SIZE(nodes)
 
 /* Code: Raft::OnPersisted */
 inline Sync() {
@@ -65,7 +71,7 @@ inline EnterNextTerm() {
 inline Elect() {
   my_term.sent == 0 && IS_SYNCED(n) && (me.term > 0 || n == 0) ->
   COUNT_NODES(node[i].disk_term == me.term && (node[i].disk_log <= me.log || BUG == VOTES_WITHOUT_ENTRY));
-  TRY(count >= MAJORITY -> me.leads = true; me.log = me.log | BIT(me.term * ENTRIES); my_term.sent = me.log)
+  TRY(IS_QUORUM(nodes, me.log) -> me.leads = true; me.log = me.log | BIT(me.term * ENTRIES); my_term.sent = me.log)
 }
 
 /* Code: Raft::AppendOwn, Raft::SendAppend */
@@ -81,24 +87,30 @@ inline Append() {
   !me.leads && HAS(my_term.sent, e) && !HAS(me.log, e) -> me.log = UP_TO(my_term.sent, e)
 }
 
-/* Code: Raft::MaybeCommit */
+/* An entry before the change needs the old voters too, because a later leader may not know of the change.
+   Code: Raft::MaybeCommit */
 inline Commit() {
   me.leads && e / ENTRIES == me.term && HAS(me.log & ~my_term.committed, e) ->
   COUNT_NODES(HAS(my_term.acked[i], e));
-  TRY(count >= MAJORITY -> my_term.committed = UP_TO(me.log, e))
+  TRY(IS_QUORUM(nodes, me.log) && (e >= CHANGE || IS_MAJORITY(nodes, OLD) || BUG == COMMITS_WITHOUT_OLD_VOTERS) ->
+      my_term.committed = UP_TO(me.log, e))
 }
 
-/* The leader knows only of its own commits, as after a restart.
-   Code: LogRepair::Decide, LogRepair::IsUncommitted, Raft::DiscardUncommitted */
+/* The leader knows only of its own commits, as after a restart. It discards an entry that a quorum lacks, or whose possible
+   holders are no quorum of any configuration that may be in force.
+   Code: LogRepair::Decide, LogRepair::IsUncommitted, PossibleConfigurations, Raft::DiscardUncommitted */
 inline Discard() {
   (me.leads || BUG == FOLLOWER_DISCARDS) && HAS(me.log, e) && (!HAS(my_term.committed, e) || BUG == IGNORES_COMMIT) ->
   COUNT_NODES((i == n -> BUG == COUNTS_ITSELF : HAS(my_term.absent[i], e)));
   if
-  :: count >= MAJORITY || count == NODES - 1 ->
+  :: IS_QUORUM(nodes, me.log) ||
+     !IS_QUORUM(~nodes, me.log) && (!IS_QUORUM(~nodes, my_term.committed) || BUG == IGNORES_OLD_VOTERS) ->
      GOAL(discards_entry_of_own_term, e / ENTRIES == me.term);
      GOAL(discards_entry_of_earlier_term, e / ENTRIES < me.term);
      GOAL(discards_without_all_replies, count < NODES - 1);
-     GOAL(discards_without_majority, count < MAJORITY);
+     GOAL(discards_without_majority, !IS_QUORUM(nodes, me.log));
+     GOAL(discards_with_two_of_four, NODES == 4 && OLD == NEW && count == 2);
+     GOAL(discards_during_change, OLD != NEW && HAS(me.log, CHANGE));
      GOAL(discards_what_later_leader_committed, HAS(terms[TERMS - 1].committed, e));
      me.leads = (BUG == KEEPS_LEADING); me.log = me.log & (BIT(e) - 1)
   :: else
@@ -125,7 +137,7 @@ inline EndStep() {
   for (t : 0 .. TERMS - 1) {
     entries = entries | terms[t].committed;
     COUNT_NODES(SUBSET(entries, node[i].disk_log));
-    CHECK(committed_on_majority, count >= MAJORITY);
+    CHECK(committed_on_majority, IS_MAJORITY(nodes, OLD) || IS_MAJORITY(nodes, NEW));
     COUNT_NODES(node[i].leads && node[i].term == t && !SUBSET(entries, node[i].log));
     CHECK(leader_complete, count == 0);
     /* Replies to a former leader have no effect, and forgetting them saves states. */
