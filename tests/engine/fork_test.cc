@@ -72,6 +72,21 @@ class ForkedCluster {
       if (!has_moved) nodes.Pass(Milliseconds(10));
     }
   }
+  void LoseState(NodeId node, const std::string& bad_key) {
+    const MapSpace space = nodes.host(node)->machine(kEventual)->space();
+    nodes.map(node).bad_key[space] = bad_key;
+    nodes.Feed(node, StateDamaged{space.group, space.generation});
+    nodes.Work(node);
+  }
+  // Node C is alone afterwards. Entries 1 to 3 of its origin are common.
+  void ForkNodeC(int forgotten, int alone) {
+    WriteMany(kC, "common", 3);
+    const Cluster::Disk copy = nodes.CopyDisk(kC);
+    WriteMany(kC, "forgotten", forgotten);
+    nodes.Run(Seconds(2));
+    BootAlone(kC, copy);
+    WriteMany(kC, "alone", alone);
+  }
   const Replica& ReplicaOf(NodeId node) { return nodes.host(node)->replica(); }
   bool HasAlarm(NodeId node) { return ReplicaOf(node).fork_repair().is_alarm_on(); }
 
@@ -136,6 +151,60 @@ TEST(Fork, BothBranchesSpreadWhicheverIsLonger) {
       cluster.ExpectHealed();
       EXPECT_EQ(cluster.ReplicaOf(kC).era(kEventual)->own(), OriginId(4));
     }
+  }
+}
+
+TEST(Fork, ANodeWithoutAStateGivesUpItsBranch) {
+  for (const int alone : {2, 20}) {
+    for (const bool have_all_lost : {false, true}) {
+      SCOPED_TRACE(testing::Message() << alone << " " << have_all_lost);
+      ForkedCluster cluster(Compacting());
+      cluster.ForkNodeC(8, alone);
+      cluster.LoseState(kC, "alone0");
+      if (have_all_lost) {
+        cluster.LoseState(kA, "forgotten0");
+        cluster.LoseState(kB, "forgotten1");
+      }
+      cluster.nodes.Heal();
+      cluster.ExpectHealed();
+    }
+  }
+}
+
+TEST(Fork, ADamagedEntryOfEitherBranchIsNotReplacedByTheOther) {
+  for (const bool compacts : {false, true}) {
+    for (const NodeSet& damaged : {NodeSet{kC}, NodeSet{kA, kB}}) {
+      for (const std::uint64_t entry : {2U, 3U, 4U, 6U}) {
+        SCOPED_TRACE(testing::Message() << compacts << " " << damaged.size() << " " << entry);
+        Options options = Compacting();
+        if (!compacts) options.era.drop_every = 1000;
+        ForkedCluster cluster(options);
+        cluster.ForkNodeC(8, 8);
+        for (const NodeId node : damaged)
+          cluster.nodes.log(node).Damage(kEventual, entry, OriginId(3));
+        cluster.nodes.Heal();
+        cluster.ExpectHealed();
+      }
+    }
+  }
+}
+
+TEST(Fork, ALeavingMemberHandsOverItsBranch) {
+  for (const bool has_lost_state : {false, true}) {
+    ForkedCluster cluster;
+    cluster.ForkNodeC(8, 2);
+    if (has_lost_state) cluster.LoseState(kC, "alone0");
+    cluster.OutcomeOf(cluster.nodes.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+                                        EncodeCatalogueCommand(ChangeMembers{{}, "", kC})));
+    cluster.nodes.Run(Seconds(2));
+    cluster.nodes.Heal();
+    cluster.RunLosing(Seconds(5), [](const Cluster::Packet& packet) {
+      return std::holds_alternative<OriginRequest>(packet.message.message);
+    });
+    EXPECT_TRUE(cluster.nodes.raft(kA, kEventual).configuration().IsMember(kC));
+    cluster.nodes.Run(Seconds(15));
+    EXPECT_FALSE(cluster.nodes.raft(kA, kEventual).configuration().IsMember(kC));
+    for (const NodeId node : {kA, kB}) EXPECT_EQ(cluster.Read(node, "alone1"), "v");
   }
 }
 

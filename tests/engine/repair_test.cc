@@ -170,6 +170,84 @@ TEST_F(Repair, AnIntactEntryAfterAHoleIsNotTakenForLost) {
   EXPECT_TRUE(Has(kA, "alone", kEventual));
 }
 
+class UncachedRepair : public Repair {
+ protected:
+  UncachedRepair() {
+    cluster_.options().era.cache_entries = 0;
+    cluster_.options().max_append_entries = 3;
+    RestartAll();
+    CreateEventual();
+  }
+  void DamageAndHeal(std::uint64_t first, std::uint64_t last) {
+    for (std::uint64_t entry = first; entry <= last; ++entry)
+      cluster_.log(kC).Damage(kEventual, entry, OriginId(3));
+    cluster_.Feed(kC, LogDamaged{});
+    cluster_.Heal();
+    cluster_.Run(Seconds(20));
+  }
+  std::uint64_t LastEntry() { return ReplicaOf(kC).era(kEventual)->have().Of(OriginId(3)).value(); }
+};
+
+TEST_F(UncachedRepair, ALongGapIsFilledFromPeersAndRows) {
+  for (int i = 0; i < 30; ++i) {
+    if (i == 20) cluster_.Isolate(kC);
+    Write(kC, i < 20 ? "overwritten" : "alone" + std::to_string(i), kEventual);
+  }
+  DamageAndHeal(2, LastEntry());
+  EXPECT_FALSE(cluster_.log(kC).is_damaged());
+  for (int i = 20; i < 30; ++i) EXPECT_TRUE(Has(kA, "alone" + std::to_string(i), kEventual));
+}
+
+TEST_F(UncachedRepair, TheOriginStopsIfItsStateNoLongerHasTheWrite) {
+  cluster_.Isolate(kC);
+  for (int i = 0; i < 2; ++i) Write(kC, "k", kEventual);
+  DamageAndHeal(LastEntry() - 1, LastEntry() - 1);
+  EXPECT_EQ(ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
+}
+
+OriginEntry EntryAt(std::uint64_t ms, const std::vector<EventualWrite>& writes) {
+  return {Stamp(ms << kCounterBits), Payload(EncodeWrites(writes))};
+}
+
+TEST(EntryRecovery, RestoresEachKindOfEntryByteForByte) {
+  const Version earlier = VersionOf(0, OriginId(2), Stamp(7));
+  const std::vector<OriginEntry> log = {
+      EntryAt(10, {{"put", "v", 0, earlier}}),
+      EntryAt(20, {{"deleted", std::nullopt, 0, earlier}}),
+      EntryAt(30, {}),
+      EntryAt(40, {{"expires", "", 99, {}}}),
+      EntryAt(50, {{"refreshed", "v", 99, {}, true, earlier}}),
+      EntryAt(60, {{"d", "1", 0, {}}, {"a", "2", 0, {}}, {"c", "3", 0, {}}, {"b", "4", 0, {}}}),
+      EntryAt(70, {{"k9", "v", 0, {}}, {"k10", "v", 0, {}}}),
+      EntryAt(80, {{"last", "v", 0, {}}})};
+  FakeMap map;
+  ModeState mode;
+  mode.mode = Mode::kEventual;
+  ASSERT_TRUE(StateMachine::Open(map, {}, {}, mode)->Merge(0, OriginId(1), OriginSeq(1), log).ok());
+  const Payload page =
+      EncodeReadablePage(*map.ScanReadable({}, Table::kRow, "", std::nullopt, {100, 10'000}));
+  OriginPlace before;
+  for (auto first = log.begin(); first + 2 < log.end(); before = PlaceAfter(before, *first++)) {
+    const LogBatch lost{{}, before, {first, first + 2}};
+    const OriginPlace end = PlaceAfter(lost);
+    for (const GapAnchor& anchor :
+         {GapAnchor{end}, GapAnchor{PlaceAfter(end, first[2]), first[2]}}) {
+      EntryRecovery recovery(0, OriginId(1), {before}, anchor);
+      EXPECT_FALSE(recovery.AddPage(page.bytes()));
+      EXPECT_EQ(recovery.Recover(), lost) << before.seq.value();
+    }
+  }
+}
+
+TEST(OriginGapStep, ACopyThatEndsWithTheGapIsJudgedByTheNextEntry) {
+  LogBatch own{{}, {}, {EntryAt(10, {})}};
+  LogBatch other{{}, {}, {EntryAt(11, {})}};
+  const OriginEntry next = EntryAt(20, {});
+  OriginGap gap(1, {PlaceAfter(PlaceAfter(own), next), next});
+  EXPECT_EQ(gap.Prove(other), OriginGap::Proof::kRefuted);
+  EXPECT_EQ(gap.Prove(own), OriginGap::Proof::kProven);
+}
+
 TEST_F(Repair, AFollowerThatHasLostAnAcknowledgedEntryCatchesUpUnderTheSameLeader) {
   Write(kA, "k");
   cluster_.Run(Seconds(1));

@@ -54,9 +54,9 @@ class Rebuild : public testing::Test {
       cluster_->Run(Milliseconds(10));
     return cluster_->AnswerTo(id)->outcome;
   }
-  void Write(const std::string& key, const std::string& value) {
+  void Write(const std::string& key, const std::string& value, NodeId node = kA) {
     const RequestId id =
-        cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Put{key, value}));
+        cluster_->Ask(node, RequestKind::kWrite, group_, EncodeCommand(Put{key, value}));
     EXPECT_EQ(OutcomeOf(id).kind, OutcomeKind::kDone);
     expected_[key] = value;
   }
@@ -142,6 +142,60 @@ TEST_P(RebuildInMode, AnEarlierStateReplaysTheWritesToTheRowsThatALaterOneHasLos
   expected_["a"] = expected_["b"] = "second";
   Damage(kA, "a");
   ExpectRepaired();
+}
+
+// Each node has written every key while it was alone, so no two states have a row or a position in common.
+TEST_F(Rebuild, EventualStatesAreMergedWhicheverKeysTheyHaveLost) {
+  for (const std::string lost : {"abc", "cab", "aab", "aba", "baa"}) {
+    SCOPED_TRACE(lost);
+    expected_.clear();
+    Start(Compacting(), Mode::kEventual);
+    for (const NodeId node : kNodes) cluster_->Isolate(node);
+    for (std::size_t i = 0; i < 9; ++i)
+      Write({"abc"[i / 3]}, "alone" + std::to_string(i), kNodes[(i + i / 3) % 3]);
+    for (std::size_t i = 0; i < 3; ++i) Damage(kNodes[i], {lost[i]});
+    cluster_->Heal();
+    ExpectRepaired();
+  }
+}
+
+TEST_F(Rebuild, AReplayPassesSeveralCollections) {
+  Options options = Cluster::TestOptions();
+  options.era.collect_every = Milliseconds(200);
+  Start(options, Mode::kEventual);
+  for (const char* key : {"a", "b", "c"}) {
+    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Delete{key})));
+    expected_.erase(key);
+    cluster_->Run(Seconds(3));
+  }
+  for (const NodeId node : kNodes) Damage(node, "m");
+  ExpectRepaired();
+  EXPECT_EQ(cluster_->host(kA)->machine(group_)->meta().row_count, expected_.size());
+}
+
+TEST(EventualMergeStep, ADonorThatHasChangedMeanwhileEndsTheMerge) {
+  StatePosition at;
+  at.mode.mode = Mode::kEventual;
+  for (const std::string meta : {"same", "changed"}) {
+    EventualMerge merge(at, {{kB, Payload(std::string("same")), at}});
+    EXPECT_EQ(std::get<rebuild::Operation>(merge.Start()), rebuild::Operation(rebuild::TakeRows{}));
+    const EventualMerge::Action confirm =
+        merge.OnStepDone({.id = {}, .group = {}, .ok = true, .position = at});
+    EXPECT_TRUE(std::get<EventualMerge::FetchRows>(confirm).range.empty());
+    EXPECT_EQ(std::holds_alternative<EventualMerge::End>(merge.OnRows(Payload(meta))),
+              meta == "changed");
+  }
+}
+
+// Its rows may hold tombstones that this node has collected, and the writes that they had deleted would be merged again.
+TEST(EventualMergeStep, AMemberThatHasAppliedLessIsNoDonor) {
+  StatePosition earlier;
+  earlier.mode.mode = Mode::kEventual;
+  StatePosition later = earlier;
+  later.applied.index = Index(5);
+  const Payload meta(std::string("meta"));
+  EXPECT_FALSE(EventualMerge(later, {{kB, meta, earlier}}).has_donors());
+  EXPECT_EQ(EventualMerge(earlier, {{kB, meta, later}, {kC, meta, earlier}}).donor(), kC);
 }
 
 TEST_F(Rebuild, TwoStatesAreCombinedWhenTheIntactVoterLagsBehindTheirLogs) {

@@ -36,9 +36,9 @@ class RebuildTest(unittest.TestCase):
             with self.cluster.client(1) as client:
                 client.retry('NS.CREATE', namespace, 'strong')
 
-    def fill(self):
+    def fill(self, node=1):
         rows = list(ROWS.items())
-        with self.cluster.client(1, self.namespace) as client:
+        with self.cluster.client(node, self.namespace) as client:
             for first in range(0, len(rows), 20):
                 client.retry('MSET', *(word for row in rows[first:first + 20] for word in row))
             client.retry('EXPIRE', 'key0999', 10_000)
@@ -107,6 +107,47 @@ class RebuildTest(unittest.TestCase):
         self.wait_for_rows()
         self.damage(dict(zip([1, 2, 3], self.distant_keys())))
         self.assert_repaired([1, 2, 3])
+
+    def start_eventual(self):
+        self.start('carts', **COMPACTING)
+        self.fill()
+        with self.cluster.client(1, 'carts') as client:
+            client.switch('carts', 'eventual')
+        for node in self.cluster.ids:
+            with self.cluster.client(node, 'carts') as client:
+                wait_until(lambda: not isinstance(client('KV.PUT', 'key0000', ROWS['key0000'], 'W', 'all'), Error), 'all are eventual')
+
+    def test_eventual_states_at_different_positions_are_merged(self):
+        self.start_eventual()
+        self.stop()
+        for node in self.cluster.ids:  # each gives every key a version of its own
+            self.cluster.start(NODE, node)
+            self.fill(node)
+            self.cluster.stop(node)
+        self.damage(dict(zip([1, 2, 3], self.distant_keys())))
+        for node in self.cluster.ids:  # each finds its damage before it meets the others
+            self.cluster.start(NODE, node)
+            wait_until(lambda: self.quorate('scrub') and self.cluster.events(node, 'namespace.state_lost'), f'node {node} finds the damage')
+            self.cluster.stop(node)
+        self.assert_repaired([1, 2, 3])
+
+    def test_a_write_whose_only_log_entry_is_damaged_is_recovered_from_the_state(self):
+        self.start_eventual()
+        self.stop()
+        self.cluster.start(NODE, 3)
+        written = {f'alone{number}': f'only on node 3: {number}' for number in range(5)}
+        with self.cluster.client(3, 'carts') as client:
+            for key, value in written.items():
+                client.retry('SET', key, value)
+        self.stop()
+        value = written['alone2'].encode()
+        files = [file for file in (self.cluster.data(3) / 'log').iterdir() if file.is_file() and value in file.read_bytes()]
+        self.assertTrue(files)
+        for file in files:
+            file.write_bytes(file.read_bytes().replace(value, value.upper()))
+        self.cluster.start(NODE, *self.cluster.ids)
+        with self.cluster.client(1, 'carts') as client:
+            wait_until(lambda: client.rows() == ROWS | written, 'node 1 has the writes')
 
     def test_the_same_key_of_complete_logs(self):
         self.start()

@@ -118,7 +118,13 @@ class RepairTest(unittest.TestCase):
         self.wait_for_event(1, 'namespace.repaired')
 
     def test_a_disk_snapshot_loses_no_eventual_write(self):
-        cluster = self.enterContext(Cluster(self.folder, PORT))
+        self.fork(written_alone=30)  # more than it has forgotten, so that no vector shows the loss
+
+    def test_a_fork_is_repaired_without_a_state(self):
+        self.fork(written_alone=5, loses_state=True)
+
+    def fork(self, written_alone, loses_state=False):
+        cluster = self.enterContext(Cluster(self.folder, PORT, snapshot_every=20, log_keep=2))
         expected = {}
 
         def write(node, prefix, count):
@@ -137,7 +143,9 @@ class RepairTest(unittest.TestCase):
             with cluster.client(node) as client:
                 wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), f'node {node} is at cluster version 6')
         with cluster.client(1) as client:
-            client.retry('NS.CREATE', 'e', 'eventual')
+            client.retry('NS.CREATE', 'e', 'strong')
+            write(3, 'compacted', 200)
+            client.switch('e', 'eventual')
         write(3, 'first', 1)
         cluster.stop(3)  # flushes its stores, so that the copy knows the namespace
         cluster.start(NODE, 3)
@@ -157,7 +165,12 @@ class RepairTest(unittest.TestCase):
         shutil.rmtree(cluster.data(3))
         shutil.move(self.folder / 'copy', cluster.data(3))
         cluster.start(NODE, 3)
-        write(3, 'alone', 30)  # more than it has forgotten, so that no vector shows the loss
+        write(3, 'alone', written_alone)
+        if loses_state:
+            cluster.stop(3)
+            shutil.rmtree(cluster.data(3) / 'map')
+            cluster.start(NODE, 3)
+            wait_until(lambda: cluster.events(3, 'namespace.state_lost'), 'node 3 has lost its state')
         cluster.start(NODE, 1, 2)
         wait_until(lambda: alarm(3, 'origin_forked'), 'node 3 raises the alarm')
         wait_for_all_writes()
