@@ -263,7 +263,8 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
     logs.RequestSnapshot(log);
     pass.repeats = true;
     ContinueAt(pass, in_peer_state + 1);
-  } else if (!log.is_raft() && pass.repeats && !(blocks_writes && has_forked)) {
+  } else if (pass.gap && pass.repeats &&
+             (!blocks_writes || pass.gap->anchor().last_unreadable() < number)) {
     // Reading an origin's entry needs the one before it, which this pass may have stepped over.
     ContinueAt(pass, logs.BoundsOf(log)->last + 1);
   } else if (have_all_replied) {
