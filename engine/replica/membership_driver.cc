@@ -257,6 +257,9 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
       reported == asked || (!waits_for_all && std::ranges::all_of(needed, has_reported) &&
                             IncludeMajority(reported, now.incoming));
   if (!std::ranges::all_of(handover.sources, has_reported)) handover.upto.reset();
+  // A source that gives up a forked branch holds less than it has reported.
+  if (handover.upto && !era.HeldBy(handover.sources, now.epoch)->Covers(*handover.upto))
+    handover.upto.reset();
   if (!handover.upto && have_enough_reported) {
     handover.upto = era.HeldBy(reported, now.epoch);
     handover.sources = reported;
