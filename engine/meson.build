@@ -105,6 +105,7 @@ engine_batches = {
     'repair/origin_gap.cc',
     'repair/repair_server.cc',
     'repair/row_pages.cc',
+    'repair/skipped_writes.cc',
     'repair/state_builder.cc',
     'repair/state_merge.cc',
     'repair/state_rebuild.cc',

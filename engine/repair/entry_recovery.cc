@@ -10,20 +10,6 @@ namespace {
 
 std::size_t MemoryOfRow(const MapRow& row) { return row.key.size() + row.value.size() + 128; }
 
-// The inverse of what a merge stores. Requires: the row is well-formed.
-EventualWrite WriteOfRow(const MapRow& stored) {
-  RowView row;
-  DecodeRow(stored.value, row);
-  const bool is_refresh = (row.flags & kRowRefreshed) != 0;
-  return {.key = stored.key,
-          .value = row.tombstone() ? std::nullopt : std::optional(row.value),
-          .expiry_ms = row.tombstone() ? 0 : row.expiry_ms,
-          .replaced = row.replaced,
-          .is_refresh = is_refresh,
-          .value_version = is_refresh ? row.version : Version(),
-          .seen = row.seen};
-}
-
 // Puts "key9" before "key10".
 bool IsInCountingOrder(const EventualWrite& a, const EventualWrite& b) {
   return std::pair(a.key.size(), a.key) < std::pair(b.key.size(), b.key);

@@ -165,6 +165,8 @@ void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
   });
   SOMETIMES(has_adopted, "fork.branch_adopted");
   SOMETIMES(has_adopted && !slot.era.based(), "fork.repaired_without_a_state");
+  if (has_adopted && incoming && incoming->from == logs.context().self())
+    logs.raft(job.log).RefuseWaitingState(logs.step());  // it was rebuilt from the former branch
   if (has_adopted) EndJob(logs);
 }
 

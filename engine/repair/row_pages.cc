@@ -81,4 +81,18 @@ std::optional<ReadablePage> DecodeReadablePage(std::string_view bytes, const Row
   return page;
 }
 
+EventualWrite WriteOfRow(const MapRow& stored) {
+  RowView row;
+  DecodeRow(stored.value, row);
+  if (row.tombstone()) row.expiry_ms = row.is_stub() ? 1 : 0;
+  const bool is_refresh = (row.flags & kRowRefreshed) != 0;
+  return {.key = stored.key,
+          .value = row.tombstone() && !row.is_stub() ? std::nullopt : std::optional(row.value),
+          .expiry_ms = row.expiry_ms,
+          .replaced = row.replaced,
+          .is_refresh = is_refresh,
+          .value_version = is_refresh ? row.version : Version(),
+          .seen = row.seen};
+}
+
 }  // namespace quorate

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/base/payload.h"
+#include "engine/eventual/entry.h"
 #include "engine/map_port.h"
 
 namespace quorate {
@@ -26,5 +27,8 @@ std::optional<RowRange> DecodeRowRange(std::string_view bytes);
 Payload EncodeReadablePage(const ReadablePage& page);
 // nullopt unless it is a page of `range` that makes progress.
 std::optional<ReadablePage> DecodeReadablePage(std::string_view bytes, const RowRange& range);
+
+// The write that a merge stores as this row; for a stub, one that has long expired. Requires: the row is well-formed.
+EventualWrite WriteOfRow(const MapRow& stored);
 
 }  // namespace quorate

@@ -206,7 +206,7 @@ StateBuilder::Outcome StateBuilder::TakeRows(std::string_view page) {
 
 StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
   machine_.reset();
-  meta_.merged.Meet(merged);
+  meta_.merged = merged;
   Outcome outcome = Advance([](StateMachine&) { return absl::OkStatus(); });
   if (outcome.ok()) outcome->is_done = gaps_.empty() && pending_.empty();
   return outcome;

@@ -20,6 +20,29 @@ EventualMerge::EventualMerge(StatePosition own, const std::vector<Donor>& member
   });
 }
 
+EventualMerge::EventualMerge(StatePosition own, const Donor& donor, SkippedWrites skipped)
+    : at_(std::move(own)), donors_{donor}, members_{donor.node}, skipped_(std::move(skipped)) {}
+
+EventualMerge::Action EventualMerge::TakeSkipped() {
+  phase_ = Phase::kTakeSkipped;
+  if (std::optional<rebuild::Merge> writes = skipped_->TakeWrites()) return *std::move(writes);
+  return FetchRows{donor(), skipped_->NextRange()};
+}
+
+// The rows hold at least what the donor had merged before the scan, and at most what it has merged after it.
+EventualMerge::Action EventualMerge::OnSkippedRows(const Payload& bytes) {
+  if (!skipped_->NextRange().empty())
+    return skipped_->AddPage(bytes.bytes()) ? TakeSkipped() : End{};
+  const VersionVector& before = donors_.front().position.merged;
+  KvMeta after;
+  if (!DecodeMeta(bytes.bytes(), after) || after.applied.index > at_.applied.index ||
+      !after.merged.Covers(before))
+    return End{};
+  goal_ = after.merged;
+  phase_ = Phase::kRewind;
+  return rebuild::Rewind{skipped_->Combine(at_.merged, before)};
+}
+
 EventualMerge::Action EventualMerge::CatchUp() {
   if (donors_.empty()) return End{};
   phase_ = Phase::kCatchUp;
@@ -53,6 +76,7 @@ std::optional<LogPosition> EventualMerge::NextEntry() const {
 EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
   if (!done.ok) return End{};
   at_ = done.position;
+  if (phase_ == Phase::kTakeSkipped) return TakeSkipped();
   if (phase_ == Phase::kTake) {
     if (done.bytes.empty()) phase_ = Phase::kConfirm;
     return FetchRows{donor(), done.bytes};
@@ -63,6 +87,7 @@ EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
 
 EventualMerge::Action EventualMerge::OnRows(const Payload& bytes) {
   if (bytes.empty()) return End{};
+  if (phase_ == Phase::kTakeSkipped) return OnSkippedRows(bytes);
   if (phase_ == Phase::kTake) return rebuild::TakeRows{bytes};
   if (bytes != donors_.front().meta) return End{};
   phase_ = Phase::kRewind;

@@ -51,6 +51,47 @@ bool LogsContinue(const Logs& logs, const Raft& raft, const StatePosition& state
          !AnyOriginLog(logs, raft.group(), has_gap);
 }
 
+bool AwaitsBranch(const Logs& logs, const Raft& raft) {
+  return raft.needs_state() &&
+         AnyOriginLog(logs, raft.group(), [](const Era& era, OriginId origin, const OriginLog&) {
+           return era.AwaitsBranch(origin);
+         });
+}
+
+bool NeedsRebuild(const Logs& logs, const Raft* raft) {
+  return raft != nullptr && (raft->state_fault() == StateFault::kLost || AwaitsBranch(logs, *raft));
+}
+
+std::vector<OriginId> SkippedOrigins(const Era& era) {
+  std::vector<OriginId> origins;
+  for (const auto& [origin, log] : era.logs()) {
+    if (log.has_skipped()) origins.push_back(origin);
+  }
+  return origins;
+}
+
+// Only a voter has republished its branch itself.
+std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
+                                             const Payload& meta,
+                                             const std::vector<EventualMerge::Donor>& members) {
+  KvMeta own;
+  const EraSlot* const slot =
+      DecodeMeta(meta.bytes(), own) ? logs.eras().Find({raft.group(), own.mode.era}) : nullptr;
+  if (slot == nullptr || slot->era.spoiled() || !Contains(slot->voters, raft.self()))
+    return std::nullopt;
+  const SkippedWrites skipped(SkippedOrigins(slot->era), own);
+  for (const EventualMerge::Donor& member : members) {
+    const StatePosition& theirs = member.position;
+    if (!member.meta.empty() && theirs.mode.era == own.mode.era &&
+        theirs.applied.index <= own.applied.index &&
+        LogsContinue(logs, raft,
+                     {own.applied, own.mode, skipped.Combine(own.merged, theirs.merged)}) &&
+        slot->era.AcceptsStateOf(member.node, true, [](OriginId) { return false; }))
+      return EventualMerge({own.applied, own.mode, own.merged}, member, skipped);
+  }
+  return std::nullopt;
+}
+
 // A switch changes which origin logs are merged, so a batch ends with it.
 void CutAfterSwitch(EntryList& entries) {
   const auto found = std::ranges::find_if(entries, [](const Entry& entry) {
@@ -66,7 +107,9 @@ bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
   const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
     return era.AwaitsBranch(origin) || era.forks().Has(origin);
   };
-  return (!raft.needs_state() || raft.state_fault() == StateFault::kLost) &&
+  const EraSlot* const slot = logs.eras().Current(logs.context().groups, raft.group());
+  const bool only_lags = slot != nullptr && !slot->era.spoiled();
+  return (!raft.needs_state() || only_lags || raft.state_fault() == StateFault::kLost) &&
          !AnyOriginLog(logs, raft.group(), has_forked);
 }
 
@@ -87,14 +130,11 @@ bool StateRebuild::IsImpossible(GroupId group) const {
 void StateRebuild::Finish(const Logs& logs) {
   const GroupSet& groups = logs.context().groups;
   for (const GroupId group : groups.touched()) {
-    const Raft* const touched = groups.Find(group);
-    if (touched == nullptr || touched->state_fault() != StateFault::kLost) continue;
+    if (!NeedsRebuild(logs, groups.Find(group))) continue;
     lost_.try_emplace(group, Lost{logs.step().now.mono + WaitBeforeRebuild(logs.step().options)});
   }
-  std::erase_if(lost_, [&](const auto& one) {
-    const Raft* const lost = groups.Find(one.first);
-    return lost == nullptr || lost->state_fault() != StateFault::kLost;
-  });
+  std::erase_if(lost_,
+                [&](const auto& one) { return !NeedsRebuild(logs, groups.Find(one.first)); });
   if (round_ &&
       (!lost_.contains(round_->group) || raft(logs).log().start().generation != round_->source))
     CancelRound(logs);
@@ -146,7 +186,7 @@ void StateRebuild::FailRound(const Logs& logs) {
            !LogsContinue(logs, own, member.position);
   };
   Lost& lost = lost_.at(round_->group);
-  lost.has_failed = !round_->is_inconclusive;
+  lost.has_failed = !round_->is_inconclusive && own.state_fault() == StateFault::kLost;
   lost.is_impossible = lost.has_failed && std::ranges::all_of(round_->members, cannot_help);
   SOMETIMES(lost.is_impossible, "repair.rebuild_impossible");
   // A round can copy the whole state, so failing ones get only a share of the time.
@@ -218,6 +258,7 @@ void StateRebuild::SurveyNext(const Logs& logs) {
     round.donors.pop_front();
     return SendRequest(logs);
   }
+  if (AwaitsBranch(logs, raft(logs))) return BeginMerge(logs);
   std::vector<Target> later = round.members;
   std::erase_if(later, [](const Target& member) { return member.meta.empty(); });
   std::ranges::stable_sort(later, {}, [](const Target& one) {
@@ -276,7 +317,7 @@ void StateRebuild::BeginFill(const Logs& logs) {
 }
 
 void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
-  if (done.is_done) {
+  if (done.is_done && (!round_->merge || round_->merge->skipped().empty())) {
     round_->phase = Phase::kReplay;
     return ReplayNext(logs);
   }
@@ -341,12 +382,15 @@ void StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
 void StateRebuild::BeginMerge(const Logs& logs) {
   Round& round = *round_;
   if (!round.own) return FailRound(logs);
+  const bool awaits_branch = AwaitsBranch(logs, raft(logs));
   std::vector<EventualMerge::Donor> members;
   for (const Target& member : round.members) {
-    const bool is_reachable = raft(logs).log().Holds(member.position.applied);
+    const bool is_reachable = awaits_branch || raft(logs).log().Holds(member.position.applied);
     members.push_back({member.owner, is_reachable ? member.meta : Payload(), member.position});
   }
-  if (!round.merge.emplace(round.own->position, members).has_donors()) return FailRound(logs);
+  round.merge = awaits_branch ? PlanBranchMerge(logs, raft(logs), round.own->meta, members)
+                              : EventualMerge(round.own->position, members);
+  if (!round.merge || !round.merge->has_donors()) return FailRound(logs);
   round.targets = {*round.own};
   round.at.reset();
   round.phase = Phase::kCopy;
@@ -472,14 +516,18 @@ void StateRebuild::Install(const Logs& logs) {
   Raft& own = raft(logs);
   const Target* const target = round.targets.empty() ? nullptr : &round.targets.front();
   const NodeId witness = target == nullptr ? NodeId() : target->witness;
-  if (!IsTrusted(logs, own) ||
+  const EraSlot* const slot = logs.eras().Find({round.group, round.at->mode.era});
+  const bool has_branch = round.merge && slot != nullptr && AwaitsBranch(logs, own) &&
+                          round.merge->skipped() == SkippedOrigins(slot->era);
+  if ((!has_branch && !IsTrusted(logs, own)) ||
       !own.InstallRebuilt(logs.step(), round.generation, *round.at, witness)) {
     round_->is_inconclusive = true;
     return FailRound(logs);
   }
   SOMETIMES(target == nullptr, "repair.state_replayed");
   SOMETIMES(target != nullptr && target->owner == own.self() && !round.merge, "repair.gaps_filled");
-  SOMETIMES(round.merge.has_value(), "repair.states_merged");
+  SOMETIMES(round.merge && !has_branch, "repair.states_merged");
+  SOMETIMES(has_branch, "fork.branch_merged");
   SOMETIMES(target != nullptr && target->owner != own.self(), "repair.later_state_completed");
   logs.context().groups.Touch(round.group);
   lost_.at(round.group) = {logs.step().now.mono + WaitBeforeRebuild(logs.step().options)};

@@ -13,10 +13,7 @@ constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
 
 // A snapshot does not name its branch, so its sender's tips stand in for that (ADR 20).
 Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incoming& incoming) {
-  if (incoming.from == context.self()) {  // it may have been rebuilt just before an adoption
-    const auto is_awaited = [&](const auto& one) { return slot.era.AwaitsBranch(one.first); };
-    return std::ranges::any_of(slot.era.logs(), is_awaited) ? Era::Goes::kTooOld : Era::Goes::kYes;
-  }
+  if (incoming.from == context.self()) return Era::Goes::kYes;  // the rebuild has checked it
   const StepContext& step = context.step;
   const auto is_own = [&](OriginId origin) {
     const auto found = context.catalogue.origins().find(origin);

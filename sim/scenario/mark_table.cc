@@ -119,6 +119,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"expiry.stripped_on_arrival", "a write arrived after its expiry time had been stripped"},
       {"fork.beyond_repair", "the point at which an origin log has forked was compacted"},
       {"fork.branch_adopted", "a node gave up its branch of a forked origin log"},
+      {"fork.branch_merged",
+       "a node merged an adopted branch from a peer's rows, because no snapshot came"},
       {"fork.era_ended", "a namespace switched to strong after one of its logs had forked"},
       {"fork.node_restored",
        "a node lost durable entries of an eventual namespace to an old disk image"},
