@@ -178,11 +178,25 @@ std::int64_t Phases::DueAt(std::int64_t deadline) const {
 
 // A node stops when its peers tell it that they have no copy either. So that the other namespaces can be checked, those
 // replies are lost from now on, and a restart makes the nodes forget the ones that they have.
-void Phases::LeaveOutLostGroups() {
-  const std::size_t before = shared_.lost_groups.size();
-  shared_.lost_groups.merge(shared_.data_loss.Excuses());
-  if (shared_.lost_groups.size() == before) return;
+bool Phases::LeaveOutLostGroups() {
+  // The nodes can often recover a merged write from its rows.
+  constexpr std::int64_t kTimeoutsForRecovery = 20;
+  const std::int64_t recovered_by =
+      waiting_since_ +
+      kTimeoutsForRecovery * shared_.config.cluster.options.election_timeout_max.ns;
+  bool waits = false;
+  bool has_left_out = false;
+  for (const auto& [group, excuse] : shared_.data_loss.Excuses()) {
+    if (ProductLimit::NameIn(excuse) == kLimitMergedWrite.name &&
+        shared_.now() < DueAt(recovered_by)) {
+      waits = true;
+    } else {
+      has_left_out |= shared_.lost_groups.emplace(group, excuse).second;
+    }
+  }
+  if (!has_left_out) return waits;
   for (const NodeId node : core_) StartAnew(At(node));
+  return waits;
 }
 
 std::optional<std::string> Phases::MissingForkRepair() const {
@@ -236,7 +250,7 @@ void Phases::LookForSplitVotes() {
 
 bool Phases::LookAtRepair() {
   shared_.data_loss.CheckStatesAreKept();
-  LeaveOutLostGroups();
+  const bool awaits_recovery = LeaveOutLostGroups();
   if (std::erase_if(core_, [this](NodeId node) { return At(node).damaged(); }) > 0) {
     may_lose_quorum_ = true;
     if (HoldLoggedQuorums(core_)) clients_.UseOnly(core_);
@@ -267,6 +281,7 @@ bool Phases::LookAtRepair() {
     missing = NodeName(node) + " has not repaired its damage";
     if (scrubs) machine.StartScrub();
   }
+  if (awaits_recovery) return false;
   if (missing && shared_.now() >= DueAt(deadline_)) {
     const std::size_t before = shared_.lost_groups.size();
     shared_.lost_groups.merge(

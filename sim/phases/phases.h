@@ -89,7 +89,8 @@ class Phases {
   // Returns whether the phase is over.
   bool LookAtRepair();
   std::int64_t DueAt(std::int64_t deadline) const;
-  void LeaveOutLostGroups();
+  // Returns whether a namespace that would be left out still gets time.
+  bool LeaveOutLostGroups();
   std::optional<std::string> MissingForkRepair() const;
   void LookForSplitVotes();
   std::optional<std::string> MissingReadiness();

@@ -14,15 +14,31 @@ bool IsSureVoter(const CopyContext& context, NodeId node) {
                              [node](const NodeSet& voters) { return Contains(voters, node); });
 }
 
-// Then their rows can be merged, whatever their versions.
-bool AreInOneEventualEra(const std::vector<DiskCopy>& copies) {
+// Its state has merged entries that the logs no longer have.
+bool HasGivenUpBranch(const DiskCopy& copy) {
+  return std::ranges::any_of(copy.origins.origins,
+                             [](const OriginRow& row) { return row.is_adopted && row.skipped; });
+}
+
+// The keys of one eventual era can be merged, whatever their versions. Sessions and histories cannot.
+bool CanBeMerged(std::vector<DiskCopy> copies, const CopyContext& context) {
+  const auto needs_identical_copy = [](const std::string& row) {
+    const auto table = static_cast<Table>(row.front());
+    return table == Table::kSession || table == Table::kSessionReply || IsHistoryTable(table);
+  };
+  std::uint64_t compacted = 0;
+  for (const DiskCopy& copy : copies) compacted = std::max(compacted, copy.logs.at({}).start);
   std::set<std::uint32_t> eras;
-  for (const DiskCopy& copy : copies) {
+  for (DiskCopy& copy : copies) {
     if (!copy.state) continue;
-    if (!copy.state->is_eventual) return false;
-    eras.insert(copy.state->era);
+    if (!copy.state->is_eventual || copy.logs.at({}).last < compacted ||
+        std::ranges::any_of(copy.state->bad_rows, needs_identical_copy)) {
+      copy.state.reset();
+    } else {
+      eras.insert(copy.state->era);
+    }
   }
-  return eras.size() == 1;
+  return eras.size() == 1 && !FindLoss(copies, context);
 }
 
 // A crash may take the state back this far.
@@ -121,10 +137,9 @@ std::map<GroupId, std::string> DataLoss::FindLimitsOfRebuild(ClusterVersion vers
   for (const GroupId group : members_.groups()) {
     if (group == kSystemGroup || MustRebuild(disks, group, version)) continue;
     const std::string states = absl::StrCat("each usable state of group ", group.value());
-    found[group] = MustRebuild(disks, group, kClusterVersion6)
+    found[group] = version < kClusterVersion5
                        ? kLimitOldClusterVersion.Excuse(
-                             absl::StrCat(states, " is damaged, and the cluster is below version ",
-                                          version < kClusterVersion5 ? 5 : 6))
+                             states + " is damaged, and the cluster is below version 5")
                        : kLimitChangedRows.Excuse(
                              states + " has lost a row that no other holds in the same version");
   }
@@ -140,8 +155,6 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
     if (copy.state) copy.state->bad_rows.clear();
   }
   if (FindLoss(whole, context)) return true;
-  if (version >= kClusterVersion6 && AreInOneEventualEra(all) && !FindLoss(all, context))
-    return true;
   std::vector<DiskCopy> repaired = all;
   for (DiskCopy& copy : repaired) {
     if (copy.state && version >= kClusterVersion5) {
@@ -156,6 +169,10 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
                });
       });
     }
+    if (HasGivenUpBranch(copy)) copy.state.reset();
+  }
+  if (version >= kClusterVersion5 && CanBeMerged(repaired, context)) return true;
+  for (DiskCopy& copy : repaired) {
     if (HasDamagedState(copy)) copy.state.reset();
   }
   return !FindLoss(repaired, context);
