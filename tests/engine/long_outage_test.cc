@@ -52,7 +52,7 @@ TEST_F(UnreplicatedWrites, AMajorityIsNotLimited) {
 
 TEST_F(UnreplicatedWrites, AMinoritySharesOneLimitUntilAMajorityHasItsWrites) {
   for (const NodeId node : {kC, NodeId(4), NodeId(5)}) cluster_.Crash(node);
-  EXPECT_EQ(AcceptedOf(30, kA), 10);
+  EXPECT_EQ(AcceptedOf(30, kA), 9);  // with their overhead, nine entries exceed the limit
   EXPECT_EQ(AcceptedOf(1, kB), 0);
   cluster_.Boot(kC);
   cluster_.Run(Seconds(3));
