@@ -171,6 +171,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         if (!in.ok) return Halt(context, StopReason::kStorageFailed);
         expiry_.SetNext(groups_, in.group, in.generation, in.next_expiry_ms);
         eras.OnMerged(context, in);
+        strips_.Check(context, eras, in.group);
       },
       [&](const Applied& in) { OnApplied(context, in); },
       [&](const Answered& in) {
@@ -498,6 +499,7 @@ void Replica::Settle(ReplicaContext& context) {
     versions_.RaiseClusterVersion(context);
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
+    strips_.Drive(context, modes_.eras());
   } while (groups_.has_unfinished() || !out_.events.touched.empty() ||
            !out_.events.eventual.empty());
   heartbeats_.TrackTouchedGroups(context);

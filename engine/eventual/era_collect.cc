@@ -7,11 +7,13 @@
 
 namespace quorate {
 
+// A write with a TTL counts too: it may become a stub, and needs none once the horizon has passed it.
 void Era::NoteDeletes(std::span<const EventualWrite> writes, Stamp stamp) {
-  const bool deletes = std::any_of(writes.begin(), writes.end(), [&](const EventualWrite& write) {
-    return !write.value.has_value() || IsOver(write.expiry_ms, MillisOf(stamp));
+  const auto count = std::ranges::count_if(writes, [](const EventualWrite& write) {
+    return !write.value.has_value() || write.expiry_ms != 0;
   });
-  if (deletes) deleted_ = std::max(deleted_, stamp);
+  removable_writes_ += static_cast<std::uint64_t>(count);
+  if (count > 0) deleted_ = std::max(deleted_, stamp);
 }
 
 MonoTime Era::WasteSince(const EraContext& context) const {

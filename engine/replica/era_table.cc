@@ -234,6 +234,7 @@ void EraTable::OnWasteFound(ReplicaContext& context, const WasteFound& in) {
   Raft& raft = context.groups.at(in.group);
   if (raft.configuration_index() > raft.applied()) return;
   collect.end = in.end;
+  collect.stores_horizon = context.step.version >= kClusterVersion6;
   raft.ProposeOwn(context.step, EntryKind::kCollect, Payload(Encode(collect)));
   context.groups.Touch(in.group);
 }

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "engine/rows/row.h"
+#include "sim/check/conflicts.h"
 #include "sim/machine/real_backends.h"
 #include "sim/shared/quiet.h"
 #include "storage/keys.h"
@@ -649,7 +650,11 @@ bool SimMap::Damaged(const MapSpace& space, Table table,
 absl::Status SimMap::Write(const MapSpace& space, std::span<const MapChange> changes) {
   breaker_.Pass(/*in_state_machine=*/true);
   if (disk_.MapWriteFails()) disk_.map.FailNextWrite(Injected("injected: map write failed"));
-  return store_.Write(space, changes);
+  absl::Status written = store_.Write(space, changes);
+  if (written.ok())
+    shared_.Watch(
+        [&](Invariants& watch) { watch.conflicts().OnWrite(node_, space.group, changes); });
+  return written;
 }
 
 absl::Status SimMap::Drop(const MapSpace& space) {

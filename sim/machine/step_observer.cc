@@ -3,13 +3,17 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/kv/state_machine.h"
+#include "sim/check/conflicts.h"
 #include "sim/check/dates.h"
+#include "sim/check/era_rows.h"
 #include "sim/check/limits.h"
 #include "sim/check/upgrade.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/program_monitor.h"
 #include "sim/machine/tell_step.h"
+#include "storage/rows.h"
 
 namespace quorate::sim {
 namespace {
@@ -23,6 +27,28 @@ void NoteCommitted(Shared& shared, const Apply& apply) {
   const HistoryState before = history();
   shared.committed.OnApply(apply, shared.now());
   TraceLeases(shared.trace, apply.group, before, history());
+}
+
+// Collect and Strip entries are applied alone.
+void NoteCleanup(Shared& shared, const Apply& apply) {
+  const ReferenceModel* const model = shared.serial.model(apply.group);
+  if (model == nullptr || model->applied() != apply.first) return;
+  shared.Watch([&](Invariants& watch) {
+    watch.era_rows().OnCommitted(apply.group, model->mode(), apply.first, apply.entries.front());
+  });
+}
+
+// It bypasses the node's reads, which would draw faults.
+std::map<std::string_view, std::string_view> RowsOnDisk(const MemKv& map, const MapSpace& space,
+                                                        Table table) {
+  std::map<std::string_view, std::string_view> rows;
+  const std::string prefix = TablePrefix(space, table);
+  for (auto row = map.rows().lower_bound(prefix);
+       row != map.rows().end() && row->first.starts_with(prefix); ++row) {
+    rows.emplace_hint(rows.end(), std::string_view(row->first).substr(prefix.size()),
+                      std::string_view(row->second).substr(0, row->second.size() - kSealBytes));
+  }
+  return rows;
 }
 
 // Short pauses of the process cannot be told from slow syncs, so they may make a disk seem slow, but never stalled. After a
@@ -125,6 +151,13 @@ void StepObserver::AfterWorkStep(const Input& result) {
   AfterStep(result);
   if (const Merged* merged = std::get_if<Merged>(&result)) ReportMerged(merged->group);
   if (applied != nullptr && applied->mode.mode == Mode::kEventual) ReportMerged(applied->group);
+  if (const auto* to = std::get_if<GenerationSwitched>(&result); to != nullptr && to->ok) {
+    shared_.Watch([&](Invariants& watch) {
+      watch.conflicts().OnStateReplaced(
+          id_, to->group,
+          RowsOnDisk(hardware_.disk.map, {to->group, to->generation}, Table::kLost));
+    });
+  }
 }
 
 void StepObserver::AfterWork() {
@@ -160,6 +193,7 @@ void StepObserver::ReportDiscard(const Raft& raft) {
     discarded_.erase(group);
     return;
   }
+  shared_.invariants.conflicts().OnStateFault(id_);
   if (!discarded_.insert(group).second) return;
   // While a snapshot is being switched in, two states are in use.
   const StateMachine* const former = host_.machine(group);
@@ -171,7 +205,10 @@ void StepObserver::ReportDiscard(const Raft& raft) {
 void StepObserver::ReportEffects() {
   system_appended_.clear();
   for (const Effect& effect : host_.last_effects()) {
-    if (const Apply* apply = std::get_if<Apply>(&effect)) NoteCommitted(shared_, *apply);
+    if (const Apply* apply = std::get_if<Apply>(&effect)) {
+      NoteCommitted(shared_, *apply);
+      NoteCleanup(shared_, *apply);
+    }
     if (shared_.program_monitor != nullptr) shared_.program_monitor->OnEffect(replica(), effect);
     if (const Persist* persist = std::get_if<Persist>(&effect)) {
       for (const LogRecord& record : persist->records) ReportRecord(record);
@@ -234,6 +271,17 @@ void StepObserver::ReportMerged(GroupId group) {
   shared_.Watch([&](Invariants& watch) {
     watch.eras().OnState(id_, {group, machine->mode().era}, machine->merged(),
                          machine->applied().index, machine->digest());
+    const KvMeta& meta = machine->meta();
+    const EraId era{group, meta.mode.era};
+    const MemKv& map = hardware_.disk.map;
+    watch.conflicts().OnMerged(era, meta.merged);
+    // A sample, because it reads the whole state.
+    if (shared_.events % (16 + meta.row_count) != 0 || map.HoldsCorruption()) return;
+    watch.era_rows().OnState(id_, era,
+                             {meta.merged,
+                              meta.applied.index,
+                              RowsOnDisk(map, machine->space(), Table::kRow),
+                              {meta.size.rows, meta.size.bytes, meta.row_count - meta.size.rows}});
   });
 }
 

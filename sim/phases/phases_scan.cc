@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/kv/v1/command.h"
+#include "sim/check/conflicts.h"
 #include "sim/check/leftovers.h"
 #include "sim/machine/step_observer.h"
 #include "sim/phases/phases.h"
@@ -61,6 +62,7 @@ void Phases::Scan() {
   }
   for (const NodeId node : core_) LookAtStores(At(node));
   shared_.Watch([&](Invariants& watch) { watch.eras().OnEnd(); });
+  shared_.Watch([&](Invariants& watch) { watch.conflicts().OnEnd(); });
   shared_.WatchConnections([](ConnectionCheck& check) { check.OnEnd(); });
 }
 
