@@ -100,7 +100,7 @@ REFERENCE_SECTIONS = {
     'storage.md': ['Storage and backups', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
-    'upgrades.md': ['Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5'],
+    'upgrades.md': ['Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],
 }
 
 
