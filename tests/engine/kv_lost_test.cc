@@ -27,8 +27,8 @@ struct LostBed {
   }
   std::vector<std::string> Values() const {
     std::vector<std::string> values;
-    const auto page = machine.Lost({}, 100);
-    for (const ReplyRow& row : page->rows) values.push_back(*row.value);
+    const auto page = machine.Conflicts({});
+    for (const Conflict& row : page->records) values.push_back(*row.value);
     return values;
   }
 
@@ -41,9 +41,9 @@ TEST(Lost, WhicheverComesFirstTheLoserIsKept) {
   bed.Merge(kA, 10, "a");
   bed.Merge(kB, 20, "b");
   EXPECT_EQ(bed.Values(), std::vector<std::string>{"a"});
-  const ReplyRow row = bed.machine.Lost({}, 1)->rows.at(0);
+  const Conflict row = bed.machine.Conflicts({})->records.at(0);
   EXPECT_EQ(row.key, "k");
-  EXPECT_EQ(row.version, VersionAt(kA, 10));
+  EXPECT_EQ(row.loser.version, VersionAt(kA, 10));
   LostBed other(1000);
   other.Merge(kB, 20, "b");
   other.Merge(kA, 10, "a");
@@ -83,7 +83,7 @@ TEST(Lost, OldOnesGoWhenOthersCome) {
 TEST(Lost, APageNamesWhereTheNextOneBegins) {
   LostBed bed(1'000'000);
   std::vector<std::string> due;
-  for (std::uint64_t i = 1; i <= 10; ++i) {
+  for (std::uint64_t i = 1; i <= 250; ++i) {
     const std::string key = "k" + std::to_string(i);
     bed.Merge(kA, 10 * i, "a" + std::to_string(i), {}, key);
     bed.Merge(kB, 10 * i + 1, "b", {}, key);
@@ -92,9 +92,9 @@ TEST(Lost, APageNamesWhereTheNextOneBegins) {
   std::vector<std::string> found;
   std::optional<std::string> from = "";
   while (from) {
-    const auto page = bed.machine.Lost(*from, 3);
+    const auto page = bed.machine.Conflicts({*from});
     ASSERT_TRUE(page.ok());
-    for (const ReplyRow& row : page->rows) found.push_back(*row.value);
+    for (const Conflict& row : page->records) found.push_back(*row.value);
     from = page->next;
   }
   EXPECT_EQ(found, due);

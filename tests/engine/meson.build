@@ -23,6 +23,7 @@ engine_tests = [
   'kv_expiry_test',
   'kv_quota_test',
   'kv_lost_test',
+  'kv_outage_test',
   'kv_model_test',
   'kv_session_test',
   'kv_state_machine_test',

@@ -67,6 +67,8 @@ std::vector<PeerMessage> SomeMessages() {
       {group, TransferRequest{NodeId(2)}},
       {group, RepairRequest{{0, OriginId(), 3, Term(4)}}},
       {group, RepairReply{{1, OriginId(2), 3, Term()}, RepairVerdict::kInState, Term(4), 7}},
+      {group, ConflictsRequest{RequestId(5), Payload("query")}},
+      {group, ConflictsReply{RequestId(5), Payload("report")}},
       {group, RowsRequest{5, Payload("range")}},
       {group, RowsReply{5, StateStatus::kLost, NodeId(3), Payload("page")}},
       {group, DigestReport{Index(5), Digest{6}, NodeId(3), true}},

@@ -185,6 +185,8 @@ TEST(Codec, EncodingsAreTheStoredOnes) {
       {InspectReply{RequestId(6), {}}, "120600"},
       {TransferRequest{NodeId(3)}, "1303"},
       {RepairRequest{{1, OriginId(2), 3, Term(4)}}, "4001000000020304"},
+      {ConflictsRequest{RequestId(5), Payload("q")}, "4b050171"},
+      {ConflictsReply{RequestId(5), Payload("r")}, "4c050172"},
       {RowsRequest{5, Payload("r")}, "43050172"},
       {RowsReply{5, StateStatus::kLost, NodeId(3), Payload("p")}, "440502030170"},
       {DigestReport{Index(5), Digest{6}, NodeId(3), true}, "3c0506000000000000000301"},

@@ -99,7 +99,9 @@ inline SwitchStep AnySwitchStep() {
 }
 
 inline Entry AnyEntry() {
-  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kRetireOrigin);
+  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kStrip);
+  if (kind == EntryKind::kStrip)
+    return {Any<Term>(), kind, Payload(Encode(Strip{3, "12345678key"}))};
   if (kind == EntryKind::kClusterVersion)
     return {Any<Term>(), kind, Payload(EncodeClusterVersion(kClusterVersion2))};
   if (kind == EntryKind::kExpire) return {Any<Term>(), kind, Payload(Encode(Expire{AnyU64()}))};
@@ -334,6 +336,10 @@ inline Message MessageOfKind(std::size_t kind) {
     case 28:
       return RowsReply{AnyU64(), AnyEnum(StateStatus::kInUse, StateStatus::kNotRebuilt),
                        Any<NodeId>(), Payload(*rc::gen::arbitrary<std::string>())};
+    case 29:
+      return ConflictsRequest{Any<RequestId>(), AnyPayload()};
+    case 30:
+      return ConflictsReply{Any<RequestId>(), AnyPayload()};
     default:
       UNREACHABLE("kind of message");
   }

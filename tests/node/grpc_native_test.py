@@ -222,6 +222,7 @@ class NativeTest(unittest.TestCase):
         assert_reset('EVENTUAL', [b'k1'])
         self.two.kv.Put(**ns, key=b'k2', value=b'eventual')
         self.assertEqual(events(next_response(watch)), [('PUT', b'k2', b'eventual')])
+        self.assertEqual(list(namespaces.Conflicts(**ns).records), [])
 
         admin_api.move_leader(self.cluster, ns['namespace'], 1)
         with self.paused(3):

@@ -108,6 +108,7 @@ members_of_suites = {
 }
 # These mostly repeat what the simulator checks, or move much data. The gate runs the named case, and the full tier all of them.
 one_case = {
+  'absent_member_test': 'AbsentMemberTest.test_lost_writes_are_listed_after_a_snapshot',
   'availability_test': 'AvailabilityTest.test_a_removal_that_needs_a_dead_member_is_refused',
   'clocks_and_settings_test': 'Cluster.test_wrong_wall_clocks_raise_an_alarm_and_change_no_ttl',
   'history_spans_test': 'SpansTest.test_the_stored_data_directory',
@@ -148,6 +149,7 @@ endif
 # Debian's python3-grpcio and python3-redis are installed for the system's Python, which need not be the first on PATH.
 grpc_python = find_program('/usr/bin/python3', 'python3')
 grpc_tests = {
+  'absent_member_test': [quorate, quorate_node],
   'client_memory_test': [quorate_node],
   'etcd_limits_test': [quorate_node],
   'etcd_size_test': [quorate_node],

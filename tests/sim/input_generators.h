@@ -74,7 +74,7 @@ inline MapFlushed AnyMapFlushed() {
 inline ClientRequest AnyClientRequest() {
   return {Any<RequestId>(),
           Any<GroupId>(),
-          AnyEnum(RequestKind::kWrite, RequestKind::kInspect),
+          AnyEnum(RequestKind::kWrite, RequestKind::kConflicts),
           Any<SessionId>(),
           Any<SessionSeq>(),
           AnyPayload(),
