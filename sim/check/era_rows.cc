@@ -85,7 +85,8 @@ void EraRowsCheck::OnState(NodeId node, EraId era, const State& state) {
   const Cleanup cleanup = CleanupAt(era, state.applied);
   for (const auto& writes : *all) {
     const Eras::Write* const latest = LatestMerged(writes.second, state.merged);
-    if (latest == nullptr) continue;
+    // Without a version, it had expired before the era began.
+    if (latest == nullptr || latest->version == Version{}) continue;
     const auto row = state.rows.find(writes.first);
     const char* const fault =
         FaultOfRow(writes.first, row == state.rows.end() ? "" : row->second, *latest, cleanup);
