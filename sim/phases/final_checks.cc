@@ -109,7 +109,9 @@ void FinalChecks::StartProbes() {
   using enum Probe::Kind;
   if (step_ == Step::kSwitch) {
     std::erase_if(namespaces_, [this](const Namespace& one) {
-      return !one.is_whole || !shared_.invariants.eras().IsEventual(one.group);
+      // A joint configuration that waits to be left allows no switch.
+      return !one.is_whole || !shared_.invariants.eras().IsEventual(one.group) ||
+             one.voters.front()->replica()->group(one.group)->configuration().joint();
     });
     namespaces_.resize(std::min(namespaces_.size(), kFullyProbedNamespaces));
   }
