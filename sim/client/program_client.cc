@@ -161,8 +161,11 @@ void ProgramClient::TakeStep(ProgramStep step) {
   step.after = inputs_;
   step.overlaps = step.kind == kCommand && IsBusy();
   auto link = links_.find(step.connection);
-  step.gives_up = step.kind == kClose && (state_.silent.erase(step.connection) > 0 ||
-                                          (link != links_.end() && link->second->is_busy()));
+  const bool ends_silence = step.kind == kClose && state_.silent.erase(step.connection) > 0;
+  if (ends_silence && step.at_ns > state_.context.faults_end_ns)
+    state_.context.faults_end_ns = step.at_ns;
+  step.gives_up =
+      ends_silence || (step.kind == kClose && link != links_.end() && link->second->is_busy());
   if (step.kind == kExit && !state_.context.is_replay) step.etcd_digest = state_.etcd_digest;
   const RecordedAs place = state_.Record(step);
   if (step.kind == kExit) return Exit(step);

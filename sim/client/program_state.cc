@@ -14,6 +14,8 @@ namespace {
 // Of all programs of a run together. Within these, its recording can be read as a scenario.
 constexpr std::uint64_t kMaxProgramCommands = 100'000;
 constexpr std::uint64_t kMaxProgramMiB = 20;
+// A flood of writes without effect is a deadlock if it lasts this long.
+constexpr Duration kMinStuckTime = Seconds(30);
 // On a silent connection: longer than usual timeouts, and longer than any. A paced run has to sit through the first.
 constexpr Duration kUsualSilence = Seconds(45);
 constexpr Duration kMaxSilence = Seconds(600);
@@ -91,6 +93,12 @@ bool ProgramState::Admit(const ProgramStep& step) {
                                                                                       << 20;
   if (step.kind != ProgramStep::Kind::kEtcdBytes) last_request = RenderRequest(step);
   if (!floods) return true;
+  if (failed_writes_since_change > kMaxProgramCommands / 20 &&
+      shared.now() > std::max(data_changed_ns, context.faults_end_ns) + kMinStuckTime.ns) {
+    FailLiveness(Cat("is stuck: no data changes, and it has used up the commands of a run with ",
+                     last_request));
+    return false;
+  }
   Stop(absl::ResourceExhaustedError(Cat("floods the simulator: the programs of one run may send ",
                                         kMaxProgramCommands, " commands and ", kMaxProgramMiB,
                                         " MiB; its last command was ", last_request)));
@@ -129,10 +137,7 @@ void ProgramState::Silence(std::uint32_t connection, const std::string& what,
   inbox.push_back({.connection = connection, .silences = true});
   const Duration limit = step.clock == ProgramClock::kSimulated ? kMaxSilence : kUsualSilence;
   silent[connection] = {what, std::max(limit.ns, 2 * step.timeout_ns)};
-  if (!is_server()) return SetTimer(ProgramTimer::kDeadline, shared.now() + limit.ns, 0, 0);
-  context.faults_end_ns =
-      std::max(context.faults_end_ns,
-               shared.now() + std::clamp(step.timeout_ns, kUsualSilence.ns, kMaxSilence.ns));
+  SetTimer(ProgramTimer::kDeadline, shared.now() + limit.ns, 0, 0);
 }
 
 std::shared_ptr<Socket> ProgramState::Connect(std::uint32_t connection) {

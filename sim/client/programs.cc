@@ -116,6 +116,17 @@ bool Programs::IsClusterReady() const {
   return true;
 }
 
+std::int64_t Programs::EndOfRecovery() const {
+  constexpr Duration kMaxTimeToNoticeSilence = Seconds(180);
+  for (const ProgramState* const program : context_.programs) {
+    for (const auto& [number, silent] : program->silent) {
+      if (shared_.now() < clients_ended_ns_ + std::min(silent.limit_ns, kMaxTimeToNoticeSilence.ns))
+        return shared_.now() + Seconds(1).ns;
+    }
+  }
+  return context_.faults_end_ns + shared_.config.programs.recovery_ns;
+}
+
 bool Programs::OnEvent(const Event& event) {
   ProgramClient& program = programs_[event.node];
   if (stage_ == Stage::kWarmUp) {
@@ -125,11 +136,11 @@ bool Programs::OnEvent(const Event& event) {
     }
     stage_ = Stage::kSetup;
   }
-  // A pause or a kill begins with the reply to its command, which may come after the healing.
-  const std::int64_t recovered_ns = context_.faults_end_ns + shared_.config.programs.recovery_ns;
+  // A fault can end later than was known at the healing.
   if (stage_ == Stage::kRecovery && &program == &probe() && event.kind == EventKind::kClientTurn &&
-      static_cast<ProgramTimer>(event.a) == ProgramTimer::kStart && shared_.now() < recovered_ns) {
-    program.StartAt(recovered_ns);
+      static_cast<ProgramTimer>(event.a) == ProgramTimer::kStart &&
+      shared_.now() < EndOfRecovery()) {
+    program.StartAt(EndOfRecovery());
     return true;
   }
   const bool has_acted = program.OnEvent(event);

@@ -54,6 +54,8 @@ class Programs {
   ProgramClient& check() { return programs_[clients_ + 1]; }
   ProgramClient& probe() { return programs_[clients_ + 2]; }
   bool IsClusterReady() const;
+  // As far as is known now.
+  std::int64_t EndOfRecovery() const;
   void AdvanceStage();
   void WakeOthers();
 
