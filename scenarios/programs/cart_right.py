@@ -5,7 +5,7 @@ from typing import Any
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True)
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True, socket_timeout=60)
 me = os.environ['QUORATE_CLIENT']
 
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True)
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True, socket_timeout=60)
 me = os.environ['QUORATE_CLIENT']
 COUNT_ONCE = "if redis.call('SET', KEYS[2], 1, 'NX', 'EX', 3600) then redis.call('INCR', KEYS[1]) end"
 

@@ -6,7 +6,7 @@ import time
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'])
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], socket_timeout=60)
 
 if sys.argv[1:] == ['check']:
     assert db.pttl('lock') != -1, 'the lock has lost its TTL'

@@ -8,7 +8,7 @@ import time
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True)
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True, socket_timeout=60)
 done = pathlib.Path(os.environ['QUORATE_DIR'])
 WRITE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[2], ARGV[2]) end"
 

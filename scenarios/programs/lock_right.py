@@ -6,7 +6,7 @@ from typing import Any
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True)
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], decode_responses=True, socket_timeout=60)
 me = os.environ['QUORATE_CLIENT']
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end"
 WRITE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[2], ARGV[2]) end"

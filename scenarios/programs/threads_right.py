@@ -7,7 +7,7 @@ import sys
 
 import redis
 
-db = redis.Redis.from_url(os.environ['QUORATE_URL'])
+db = redis.Redis.from_url(os.environ['QUORATE_URL'], socket_timeout=60)
 confirmed = pathlib.Path(os.environ['QUORATE_DIR'])
 
 

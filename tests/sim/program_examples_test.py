@@ -18,7 +18,10 @@ SIM = pathlib.Path(sys.argv.pop(1)).resolve()
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / 'scenarios' / 'programs'
 COMMIT_SEED = subprocess.run([ROOT / 'tools/ci/seed_of_commit.sh'], text=True, capture_output=True, check=False).stdout.strip() or '1'
-OPTIONS = {'cart': ['--example', 'application_eventual'], 'crash': ['--kill'], 'threads': ['--clients', '1']}
+OPTIONS = {'cart': ['--example', 'application_eventual'], 'crash': ['--kill'], 'threads': ['--clients', '1'],
+           'refused': ['--refuse'], 'silent': ['--silence'], 'web': ['--example', 'application_harsh'],
+           'registry': ['--example', 'application_harsh']}
+CHECKERS = {'timeout_wrong': 'CLIENT', 'refused_wrong': 'CLIENT', 'silent_wrong': 'LIVE-PROGRAM'}
 NEED_NO_FAULT = ('job_wrong', 'threads_wrong')
 QUICK = ('counter', 'lock', 'cart')
 # Each fails unless its key expires while it sleeps.
@@ -49,25 +52,28 @@ class ExamplesTest(unittest.TestCase):
         return json.loads((self.directory / 'report.json').read_text())
 
     def example(self, program, *words, code):
-        self.assertLessEqual(len(program.read_text().splitlines()), 90 if program.suffix == '.go' else 40)
+        self.assertLessEqual(len(program.read_text().splitlines()), 90 if program.suffix == '.go' else 50 if program.match('web_*') else 40)
         command = f'{sys.executable if program.suffix == ".py" else "node"} {program}'
         if program.suffix == '.go':
             command = str(self.directory / program.stem)
             debian = {'GO111MODULE': 'off', 'GOPATH': '/usr/share/gocode'}
             subprocess.run(['go', 'build', '-o', command, program], env={**os.environ, **debian}, check=True)
         options = [] if '--example' in words else OPTIONS.get(program.name.split('_')[0], [])
-        return self.report(['--client', command, '--check', f'{command} check', *options, *words], code)
+        roles = ['--service', f'{command} serve'] if program.name.startswith(('web', 'registry')) else []
+        roles += [] if program.name.startswith('registry') else ['--client', command]
+        return self.report([*roles, '--check', f'{command} check', *options, *words], code)
 
     def check_wrong_ones(self, to_shrink):
         programs = sorted(PROGRAMS.glob('*_wrong.*'))
-        self.assertEqual(len(programs), 11)
+        self.assertEqual(len(programs), 15)
         for program in programs:
             with self.subTest(program.name):
+                checker = CHECKERS.get(program.stem, 'CHECK')
                 report = self.example(program, '--seeds', '200', '--fail-fast',
-                                      '--shrink', '300' if program.match(to_shrink) else '0', code=1)
-                checker = 'CLIENT' if 'timeout' in program.name else 'CHECK'
+                                      '--shrink', '300' if program.match(to_shrink) else '0', code=2 if checker == 'LIVE-PROGRAM' else 1)
                 self.assertEqual([finding['checker'] for finding in report['findings']], [checker])
-                self.assertRegex(report['findings'][0]['what'], 'were counted as|has lost|was given the session')
+                self.assertRegex(report['findings'][0]['what'],
+                                 'were counted as|has lost|was given the session|Connection refused|fell silent')
                 if program.match(to_shrink):
                     self.assertIn(report['findings'][0]['shrunk']['faults'], (0,) if program.stem in NEED_NO_FAULT else (1, 2, 3))
 
@@ -91,7 +97,7 @@ class ExamplesTest(unittest.TestCase):
 
     def test_the_other_correct_ones_pass(self):
         programs = sorted(program for program in PROGRAMS.glob('*_right.*') if not program.name.startswith(QUICK))
-        self.assertEqual(len(programs), 5)
+        self.assertEqual(len(programs), 9)
         self.check_right_ones(programs)
 
     def test_the_other_languages_sleep_in_simulated_time(self):

@@ -1,0 +1,26 @@
+"""Wrong: the worker reconnects in its error handler, and dies if the node is still restarting. Needs --refuse."""
+import os
+import sys
+import time
+
+import redis
+
+
+def connect() -> redis.Redis:
+    client = redis.Redis.from_url(os.environ['QUORATE_URL'], socket_timeout=2)
+    client.ping()
+    return client
+
+
+db = connect()
+if sys.argv[1:] == ['check']:
+    assert db.dbsize() == 10 * int(os.environ['QUORATE_CLIENTS']), 'a worker has lost a job'
+else:
+    for job in range(10):
+        while True:
+            try:
+                db.set(f'done:{os.environ["QUORATE_CLIENT"]}:{job}', 1)
+                break
+            except redis.RedisError:
+                time.sleep(0.1)
+                db = connect()
