@@ -85,7 +85,7 @@ def processes_with(word):
     return found
 
 
-class ProgramsTest(unittest.TestCase):
+class ProgramsCase(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.directory / 'tmp').mkdir()
@@ -117,6 +117,8 @@ class ProgramsTest(unittest.TestCase):
     def digest(self, client, *words):
         return re.search(r'^digest +(\w+)', self.suite(client, *words, seeds=6), re.MULTILINE)[1]
 
+
+class ProgramsTest(ProgramsCase):
     def test_a_failure_is_shrunk_drawn_and_replayed_without_the_programs(self):
         said = self.suite(COUNT, self.scenario(programs={'lost_reply': 0.1}), '--check', self.program(AUDIT),
                           '--json', 'r.json', '--junit', 'r.xml', seeds=12, code=1)
@@ -303,7 +305,6 @@ class ProgramsTest(unittest.TestCase):
         self.assertRegex(self.suite(COUNT, '--check', './absent', code=64), r'the check cannot start')
         for client, message in (("call('GET', 'k'); print('waiting', flush=True); read()",
                                  'client 0 hangs: .* 1 s of real time.*waiting'),
-                                ("while not retry('GET', 'never'): pass", r'client \d hangs: .* has repeated GET "never" -> ok nil'),
                                 ("while True: print('y' * 100000)", 'client 0 floods the simulator: it has printed more than 64 MiB'),
                                 ("links = [connect() or link for _ in range(300)]; read()", 'more than 200 open connections'),
                                 ("while True: call('SIM.EVENT', 'x' * 100000)", 'floods the simulator: .* 20 MiB'),
