@@ -110,9 +110,9 @@ class ProgramLineReader {
 
   // By its ID in a request or reply, of gRPC or in JSON.
   Lease& LeaseIn(std::string_view text) {
-    constexpr std::string_view kDigits = "-0123456789";
-    text.remove_prefix(std::min(text.find_first_of(kDigits, text.find("ID")), text.size()));
-    return leases_[std::string(text.substr(0, text.find_first_not_of(kDigits)))];
+    constexpr std::string_view kDecimalDigits = "-0123456789";
+    text.remove_prefix(std::min(text.find_first_of(kDecimalDigits, text.find("ID")), text.size()));
+    return leases_[std::string(text.substr(0, text.find_first_not_of(kDecimalDigits)))];
   }
 
   // "7 of g0 is renewed"
