@@ -39,11 +39,12 @@ std::string Finding(const char* ops, Check after, absl::FunctionRef<void(World&)
 
 constexpr const char* kPuts = R"("put":1)";
 constexpr const char* kDeletes = R"("put":1,"delete":3)";
-constexpr Check kScan = Check::kLogMakesState;
+constexpr Check kScan = Check::kNothingLeft;
 
-void IsolateThirdNode(World& world) { world.wire().net().Cut({{0, 2}, {2, 0}, {1, 2}, {2, 1}}); }
+void PauseThirdNode(World& world) { world.machines()[2]->Pause({}); }
 
 TEST(FinalCheck, SwitchesTheModeWithoutAddingMarks) {
+  InstallRunHandlers();
   const RunConfig config = ConfigOf(kDeletes);
   World world(config, 1, {});
   const RunGuard guard(world.shared().marks);
@@ -55,12 +56,10 @@ TEST(FinalCheck, SwitchesTheModeWithoutAddingMarks) {
   EXPECT_FALSE(world.phases().Marks().contains("mode.fenced"));
 }
 
-TEST(FinalCheck, EachNodeMustServe) {
-  EXPECT_EQ(Finding(kPuts, kScan, IsolateThirdNode), "LIVE-13");
-}
+TEST(FinalCheck, EachNodeMustServe) { EXPECT_EQ(Finding(kPuts, kScan, PauseThirdNode), "LIVE-13"); }
 
 TEST(FinalCheck, TombstonesMustBeRemoved) {
-  EXPECT_EQ(Finding(kDeletes, kScan, IsolateThirdNode), "GC-1");
+  EXPECT_EQ(Finding(kDeletes, kScan, PauseThirdNode), "GC-1");
 }
 
 TEST(FinalCheck, AlarmsMustClear) {
