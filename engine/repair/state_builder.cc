@@ -169,6 +169,7 @@ StateBuilder::Outcome StateBuilder::SetTarget(const rebuild::SetTarget& target) 
   check_.reset();
   if (!DecodeMeta(target.meta.bytes(), meta_)) return absl::DataLossError("malformed meta row");
   if (!target.is_own || gaps_.size() > kMaxGaps) gaps_ = DigestedTables();
+  if (MatchesTarget()) gaps_.clear();
   return Result{.is_done = MatchesTarget()};
 }
 
@@ -183,6 +184,7 @@ StateBuilder::Outcome StateBuilder::Fill(std::string_view page) {
   }
   // A table that is right stays so, whichever peer has completed it.
   while (!pending_.empty() && Matches(pending_.back().table)) pending_.pop_back();
+  if (MatchesTarget()) gaps_.clear();
   return Result{MatchesTarget(), pending_.empty() ? Payload() : EncodeRowRange(pending_.back())};
 }
 

@@ -80,6 +80,10 @@ std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
   if (slot == nullptr || slot->era.spoiled() || !Contains(slot->voters, raft.self()))
     return std::nullopt;
   const SkippedWrites skipped(SkippedOrigins(slot->era), own);
+  // The restored node may have applied a collection that covers the writes that it has forgotten. None does if a peer lacked them.
+  for (const OriginId origin : skipped.origins()) {
+    if (logs.IsMaker(origin) && !slot->era.BranchAdoptedByPeer(origin)) return std::nullopt;
+  }
   for (const EventualMerge::Donor& member : members) {
     const StatePosition& theirs = member.position;
     if (!member.meta.empty() && theirs.mode.era == own.mode.era &&
@@ -317,7 +321,9 @@ void StateRebuild::BeginFill(const Logs& logs) {
 }
 
 void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
-  if (done.is_done && (!round_->merge || round_->merge->skipped().empty())) {
+  if (done.is_done && round_->merge && !round_->merge->skipped().empty())
+    return ContinueMerge(logs, round_->merge->Start());
+  if (done.is_done) {
     round_->phase = Phase::kReplay;
     return ReplayNext(logs);
   }
@@ -330,7 +336,9 @@ void StateRebuild::FillFromNext(const Logs& logs) {
   round_->donors.pop_front();
   if (!round_->donors.empty()) return Run(logs, rebuild::Fill{});
   if (!round_->merge) return FailTarget(logs);
-  round_->phase = Phase::kMerge;
+  // Only a state that is in use changes while it is copied.
+  if (!round_->merge->skipped().empty() && raft(logs).state_fault() != StateFault::kNone)
+    return FailRound(logs);
   ContinueMerge(logs, round_->merge->Start());
 }
 
@@ -399,6 +407,7 @@ void StateRebuild::BeginMerge(const Logs& logs) {
 
 void StateRebuild::ContinueMerge(const Logs& logs, EventualMerge::Action action) {
   Round& round = *round_;
+  round.phase = Phase::kMerge;
   const Match actions{
       [&](rebuild::Operation& operation) { Run(logs, std::move(operation)); },
       [&](const EventualMerge::FetchRows& fetch) {

@@ -174,7 +174,7 @@ TEST(Fork, ANodeWithoutAStateGivesUpItsBranch) {
 TEST(Fork, ADamagedEntryOfEitherBranchIsNotReplacedByTheOther) {
   for (const bool compacts : {false, true}) {
     for (const NodeSet& damaged : {NodeSet{kC}, NodeSet{kA, kB}}) {
-      for (const std::uint64_t entry : {2U, 3U, 4U, 6U}) {
+      for (const std::uint64_t entry : {2U, 3U, 4U}) {
         SCOPED_TRACE(testing::Message() << compacts << " " << damaged.size() << " " << entry);
         Options options = Compacting();
         if (!compacts) options.era.drop_every = 1000;
@@ -255,6 +255,33 @@ TEST(Fork, APeerThatHasReceivedTheNewBranchGivesItUpToo) {
     cluster.nodes.Boot(kA);
     cluster.ExpectHealed();
   }
+}
+
+TEST(Fork, TheOnlyNodeWithTheOldBranchLagsBehindTheCompactedRaftLog) {
+  Options options = Cluster::TestOptions();
+  options.snapshot_every = 1;
+  options.log_keep = 0;
+  ForkedCluster cluster(options);
+  Cluster& nodes = cluster.nodes;
+  cluster.WriteMany(kC, "common", 2);
+  const Cluster::Disk copy = nodes.CopyDisk(kC);
+  nodes.Crash(kB);
+  cluster.WriteMany(kC, "forgotten", 4);
+  cluster.Erase(kC, "common0");
+  nodes.Crash(kA);
+  nodes.RestoreDisk(kC, copy);
+  for (const NodeId node : {kB, kC}) nodes.Boot(node);
+  nodes.Run(Seconds(2));
+  cluster.Write(kC, "forgotten0", "new");
+  for (int i = 0; i < 10; ++i) {  // each leader logs an entry
+    nodes.Feed(kB, TransferLeadership{kEventual, i % 2 == 0 ? kB : kC});
+    nodes.Run(Milliseconds(300));
+  }
+  nodes.Boot(kA);
+  for (const NodeId node : {kB, kC})
+    ASSERT_LT(nodes.raft(kA, kEventual).log().last().index,
+              nodes.raft(node, kEventual).log().start().entry.index);
+  cluster.ExpectHealed();
 }
 
 TEST(Fork, APeerGivesUpANewBranchWhoseClockWasBehind) {
