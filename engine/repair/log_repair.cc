@@ -236,8 +236,8 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
 
   const std::uint64_t in_own_state = logs.BoundsOf(log)->in_state;
   std::uint64_t in_peer_state = 0;
-  OriginPlace peer_start;  // the latest one that this node can compact to
-  bool is_lacked = false;
+  OriginPlace peer_start;                     // the latest one that this node can compact to
+  bool is_lacked = hole.hopeless_rounds > 0;  // each such round clears the replies
   bool has_forked = false;
   for (const auto& [member, reply] : hole.replies) {
     const bool is_other_branch = pass.gap && logs.ForksOf(log).Has(member, log.origin);
@@ -251,7 +251,8 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   if (has_forked && SkipCommonEntries(logs, log, pass)) return;
   if (pass.gap && (is_lacked || in_peer_state < number) && RecoverFromRows(logs, log, pass)) return;
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
-  const bool is_own = logs.IsOwnOrigin(log) || (has_forked && logs.IsMaker(log.origin));
+  const bool is_own = logs.IsOwnOrigin(log) ||
+                      (pass.gap && logs.ForksOf(log).Has(log.origin) && logs.IsMaker(log.origin));
   const bool blocks_writes = is_own && is_lacked && in_peer_state < number;
   if (in_own_state >= number && !blocks_writes) {
     SOMETIMES(true, "repair.compacted_past_hole");
