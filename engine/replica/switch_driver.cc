@@ -55,10 +55,14 @@ void AddCatchUpBlockers(const ReplicaView& view, Now now, const ModeState& mode,
   const EraOptions& options = view.options.era;
   const WallTime date = view.clock.DateAt(now);
   const Duration longest_wait = options.clock.bound + options.predrain_most / 2;
-  const bool can_wait = era.HoldersAfter({date.ns + longest_wait.ns}).empty();
-  next.Block(GivenUp::kMemberBehind,
-             era.Behind(can_wait ? options.predrain_lag : ~std::uint64_t{0}, mode.change));
-  if (can_wait) next.Block(GivenUp::kMemberAhead, era.Ahead(date, options.clock));
+  const NodeSet far_ahead = era.HoldersAfter({date.ns + longest_wait.ns});
+  // A lag is measured against this node, so it says nothing if either side holds such entries.
+  NodeSet behind;
+  if (!Contains(far_ahead, view.self())) behind = era.Behind(options.predrain_lag, mode.change);
+  for (const NodeId holder : far_ahead) Remove(behind, holder);
+  next.Block(GivenUp::kMemberBehind, behind);
+  next.Block(GivenUp::kMemberBehind, era.Behind(~std::uint64_t{0}, mode.change));
+  if (far_ahead.empty()) next.Block(GivenUp::kMemberAhead, era.Ahead(date, options.clock));
 }
 
 // The next step of a switch to strong, and the members that block it.

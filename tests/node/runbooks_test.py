@@ -383,6 +383,7 @@ class ClocksTest(Runbook):
         self.assertEqual(health(QUORATE, self.cluster)[0], 1)
         reset = documented('clocks.md', 'redis-cli -p 7001 CLUSTER.RESETCLOCK')
         wait_until(lambda: 'add FORCE' in self.shell(reset), 'the reset is refused')
+        wait_until(lambda: 'future timestamps of node 1' in self.shell('quorate ns mode carts strong --check || true'), 'the check warns')
         for mode in ('strong', 'eventual'):
             self.shell(documented('clocks.md', f'quorate ns mode carts {mode}'))
         self.assert_serve(1, 2, 3)

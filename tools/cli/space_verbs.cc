@@ -4,6 +4,7 @@
 
 #include "tools/cli/asking.h"
 #include "tools/cli/conflicts.h"
+#include "tools/cli/health_survey.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/switch_watch.h"
 #include "tools/cli/verbs.h"
@@ -33,6 +34,26 @@ ReplyFormatter FormatterOfSubcommand(const std::string& subcommand) {
   if (subcommand == "info") return NamespaceInfoText;
   if (subcommand == "history") return HistoryStatusText;
   return subcommand == "drop" ? DroppedText : ScalarText;
+}
+
+void WarnOfFutureWrites(const Asking& asking, const std::string& name) {
+  Survey survey;
+  try {
+    survey = SurveyCluster(asking);
+  } catch (const Failure&) {
+    return;  // the check has its result without it
+  }
+  for (const auto& member : survey) {
+    const std::optional<NodeReport>& report = member.second.report;
+    if (!report) continue;
+    for (const SurveyedAlarm& alarm : report->alarm_cases) {
+      if (alarm.name != "future_timestamps" || alarm.name_space != name) continue;
+      std::fprintf(stderr,
+                   "warning: the switch will spread the future timestamps of node %s; if it then "
+                   "aborts, no member accepts writes to this namespace until a switch completes\n",
+                   std::to_string(member.first).c_str());
+    }
+  }
 }
 
 }  // namespace
@@ -65,7 +86,11 @@ int RunSpaces(Args args, Form form) {
   command.insert(command.end(), retention.begin(), retention.end());
   args.End();
   if (verb == "conflicts") return ListConflicts(asking, command[1], form);
-  if (only_look) return CheckSwitch(asking, command[1], command[2], form);
+  if (only_look) {
+    const int code = CheckSwitch(asking, command[1], command[2], form);
+    if (code == kDone && command[2] == "strong") WarnOfFutureWrites(asking, command[1]);
+    return code;
+  }
   if (follows) return WatchSwitch(asking, command[1], command[2], form);
   if (verb == "mode") return RequestSwitch(asking, command[1], command[2], form);
   Connection connection = Reach(asking);
