@@ -198,7 +198,7 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
                        std::ranges::any_of(step.frame->messages, [](const PeerMessage& one) {
                          return std::holds_alternative<RepairReply>(one.message);
                        });
-  const bool rebuilds = view.has_lost_state && step.input != nullptr &&
+  const bool rebuilds = (view.has_lost_state || view.receiving) && step.input != nullptr &&
                         std::holds_alternative<RebuildStepDone>(*step.input);
   const bool may =
       view.role == Role::kLeader || step.wakes || !Votes(view, step.id) || repairs || rebuilds;
