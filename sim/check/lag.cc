@@ -57,7 +57,8 @@ class LagCheck::Ledger {
     std::map<OriginId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
     NodeSet listens_to = {};
     Holdings heard = {};
-    std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
+    std::map<NodeId, LinkSession> tips_over = {};  // the last link that brought them
+    std::map<NodeId, Holdings> owed = {};          // what each peer had heard at this boot
   };
   struct Truth {
     std::map<OriginId, std::vector<Stamp>> stamps;
@@ -90,6 +91,7 @@ class LagCheck::Ledger {
       Member& self = it->second.members[replica.self()];
       if (std::exchange(self.listens_to, members) == members) continue;
       self.heard.clear();
+      self.tips_over.clear();
       for (auto& other : it->second.members) other.second.owed.erase(replica.self());
     }
     return found;
@@ -120,17 +122,21 @@ class LagCheck::Ledger {
       const auto* const gossip = std::get_if<EraGossip>(&message.message);
       const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
       if (have != nullptr)
-        OnHave(eras_[{message.group, gossip->era}], replica.self(), frame.from, *have);
+        OnHave(eras_[{message.group, gossip->era}], replica.self(), frame, *have);
     }
   }
 
-  static void OnHave(Truth& era, NodeId node, NodeId from, const EraHave& message) {
+  static void OnHave(Truth& era, NodeId node, const FrameReceived& frame, const EraHave& message) {
+    const NodeId from = frame.from;
     for (auto& other : era.members) {
       if (const auto owed = other.second.owed.find(node); owed != other.second.owed.end())
         owed->second.erase(from);
     }
     Member& member = era.members[node];
     if (!Contains(member.listens_to, from)) return;
+    // Until a link has brought tips, its reports may be of another branch, and need not be believed.
+    if (!message.tips.empty()) member.tips_over[from] = frame.session;
+    if (member.tips_over[from] != frame.session) return member.heard[from].Meet(message.have);
     member.heard[from] = message.have;
     if (message.tips.empty()) return;
     for (auto [third, held] : member.owed[from]) {
