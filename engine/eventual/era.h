@@ -612,7 +612,7 @@ class Era {
       merge_sizes_;  // entries in the last merge that was read from disk
 
   PersistSeq skip_write_;  // the last write that moved a log past entries that it never held
-  Stamp deleted_;          // of the latest entry that deletes something, or writes what is over
+  Stamp deleted_;          // of the latest entry that deletes a key, or gives one a TTL
   Stamp horizon_;          // as the namespace's log says
   bool rest_ = false;      // of what may go up to there something is left for the next entry
   bool is_horizon_stored_ = true;  // the last Collect entry has put it into the meta row

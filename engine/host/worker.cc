@@ -304,11 +304,8 @@ Worker::Attempt Worker::Try(const SwitchGeneration& to) {
     opening->InheritFrom(*former, era);
     if (former->mode().era == era && !store_.Check(space, machine->Succeed(*former))) return {};
   }
-  // Damage to the former state costs only its conflict records.
-  if (former != nullptr && former->space() != space) {
-    const absl::Status copied = ConflictLog::Copy(store_.unchecked(), former->space(), space);
-    if (!copied.ok() && !absl::IsDataLoss(copied) && !IsReadError(copied)) return {};
-  }
+  if (former != nullptr && !store_.Check(space, ConflictLog::Copy(store_, former->space(), space)))
+    return {};
   return {.opened = std::make_unique<StateMachine>(*std::move(machine))};
 }
 

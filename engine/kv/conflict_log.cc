@@ -41,6 +41,18 @@ absl::StatusOr<Conflict> DecodeConflict(const MapRow& stored) {
   return record;
 }
 
+// Older releases had no limit, so it stops early.
+absl::Status AddConflictRows(const MapPort& map, const MapSpace& space,
+                             std::map<std::string, std::string>& rows) {
+  std::uint64_t bytes = 0;
+  const auto add = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
+    bytes += row.key.size() + row.value.size();
+    rows.emplace_hint(rows.end(), std::move(row.key), std::move(row.value));
+    return bytes < 2 * ConflictLog::kMaxBytes ? ScanStep::kGoOn : ScanStep::kStop;
+  };
+  return ScanRows(map, space, {Table::kLost, {}, std::nullopt, kScanPage}, add);
+}
+
 }  // namespace
 
 absl::StatusOr<ConflictLog> ConflictLog::Open(const MapPort& map, const MapSpace& space) {
@@ -48,18 +60,28 @@ absl::StatusOr<ConflictLog> ConflictLog::Open(const MapPort& map, const MapSpace
   const absl::StatusOr<std::optional<std::string>> read = map.Get(space, Table::kLost, {});
   if (!read.ok()) return read.status();
   const std::optional<std::string>& totals = *read;
-  if (!totals) {
-    if (absl::Status counted = log.CountRecords(); !counted.ok()) return counted;
+  if (totals) {
+    if (!log.DecodeTotals(*totals))
+      return absl::DataLossError("the stored conflict totals are malformed");
     return log;
   }
-  Decoder in(*totals);
-  log.stores_totals_ = true;
-  for (std::uint64_t* const count : {&log.kept_, &log.bytes_, &log.dropped_}) *count = in.Varint();
-  log.newest_ = DecodeVersion(in);
-  log.first_ = in.Bytes();
-  if (const std::string_view position = in.Bytes(); !position.empty()) log.first_value_ = position;
-  if (!in.done()) return absl::DataLossError("the stored conflict totals are malformed");
+  const auto count = [&log](const MapRow& row) -> absl::StatusOr<ScanStep> {
+    if (absl::Status counted = log.CountRecord(row); !counted.ok()) return counted;
+    return ScanStep::kGoOn;
+  };
+  absl::Status scanned = ScanRows(map, space, {Table::kLost, {}, std::nullopt, kScanPage}, count);
+  if (!scanned.ok()) return scanned;
   return log;
+}
+
+bool ConflictLog::DecodeTotals(std::string_view totals) {
+  Decoder in(totals);
+  stores_totals_ = true;
+  for (std::uint64_t* const count : {&kept_, &bytes_, &dropped_}) *count = in.Varint();
+  newest_ = DecodeVersion(in);
+  first_ = in.Bytes();
+  if (const std::string_view position = in.Bytes(); !position.empty()) first_value_ = position;
+  return in.done();
 }
 
 std::string ConflictLog::EncodeTotals() const {
@@ -72,48 +94,35 @@ std::string ConflictLog::EncodeTotals() const {
   return totals;
 }
 
-absl::Status ConflictLog::CountRecords() {
-  const auto count = [this](const MapRow& row) -> absl::StatusOr<ScanStep> {
-    const absl::StatusOr<Conflict> record = DecodeConflict(row);
-    if (!record.ok()) return record.status();
-    if (kept_++ == 0) first_value_ = row.key;
-    bytes_ += row.key.size() + row.value.size();
-    newest_ = record->loser.version;
-    return ScanStep::kGoOn;
-  };
-  return ScanRows(*map_, space_, {Table::kLost, first_, std::nullopt, kScanPage}, count);
+absl::Status ConflictLog::CountRecord(const MapRow& row) {
+  const absl::StatusOr<Conflict> record = DecodeConflict(row);
+  if (!record.ok()) return record.status();
+  if (record->value && !first_value_) first_value_ = row.key;
+  ++kept_;
+  bytes_ += row.key.size() + row.value.size();
+  newest_ = record->loser.version;
+  return absl::OkStatus();
 }
 
 // One batch, so that a crash leaves all records or none. Only a rebuilt state has records of its own.
 absl::Status ConflictLog::Copy(MapPort& map, const MapSpace& from, const MapSpace& to) {
-  const absl::StatusOr<ConflictLog> source = Open(map, from);
-  if (!source.ok() || source->kept_ + source->dropped_ == 0) return source.status();
-  absl::StatusOr<ConflictLog> log = Open(map, to);
-  if (!log.ok()) return log.status();
-  const bool has_own = log->kept_ > 0;
+  std::map<std::string, std::string> rows;
+  if (absl::Status read = AddConflictRows(map, from, rows); !read.ok() || rows.empty()) return read;
+  if (absl::Status read = AddConflictRows(map, to, rows); !read.ok()) return read;
+  SOMETIMES(true, "era.conflicts_outlived_snapshot");
+  ConflictLog former(map, from);
+  const auto totals = rows.extract("");
+  const bool has_totals = !totals.empty() && former.DecodeTotals(totals.mapped());
+  ConflictLog log(map, to);
+  log.dropped_ = former.dropped_;
   std::vector<MapChange> changes;
-  const auto copy = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
-    absl::StatusOr<std::optional<std::string>> own = std::optional<std::string>();
-    if (has_own) own = map.Get(to, Table::kLost, row.key);
-    if (!own.ok()) return own.status();
-    if (own->has_value()) return ScanStep::kGoOn;
-    ++log->kept_;
-    log->bytes_ += row.key.size() + row.value.size();
-    changes.push_back({Table::kLost, std::move(row.key), std::move(row.value)});
-    // Older releases had no limit.
-    return log->bytes_ < 2 * kMaxBytes ? ScanStep::kGoOn : ScanStep::kStop;
-  };
-  absl::Status scanned =
-      ScanRows(map, from, {Table::kLost, source->first_, std::nullopt, kScanPage}, copy);
-  if (!scanned.ok()) return scanned;
-  log->dropped_ = std::max(log->dropped_, source->dropped_);
-  log->newest_ = std::max(log->newest_, source->newest_);
-  log->first_ = std::min(log->first_, source->first_);
-  if (source->first_value_) log->first_value_ = log->first_;
-  if (source->stores_totals_ || log->stores_totals_)
-    changes.push_back({Table::kLost, {}, log->EncodeTotals()});
-  SOMETIMES(!changes.empty(), "era.conflicts_outlived_snapshot");
-  return changes.empty() ? absl::OkStatus() : map.Write(to, changes);
+  for (auto& [position, record] : rows) {
+    MapRow row{position, std::move(record)};
+    if (log.CountRecord(row).ok())
+      changes.push_back({Table::kLost, std::move(row.key), std::move(row.value)});
+  }
+  if (has_totals) changes.push_back({Table::kLost, {}, log.EncodeTotals()});
+  return map.Write(to, changes);
 }
 
 absl::StatusOr<std::uint64_t> ConflictLog::Add(const FoundConflicts& found,

@@ -35,7 +35,9 @@ class ConflictLog {
  private:
   ConflictLog(const MapPort& map, const MapSpace& space) : map_(&map), space_(space) {}
 
-  absl::Status CountRecords();
+  // In the order of their positions.
+  absl::Status CountRecord(const MapRow& row);
+  bool DecodeTotals(std::string_view totals);
   std::string EncodeTotals() const;
   bool IsOverLimit() const { return kept_ > kMaxRecords || bytes_ > kMaxBytes; }
   void CountDropped(std::uint64_t bytes);
