@@ -87,10 +87,13 @@ TEST_F(Expiry, AnEventualNamespaceLeavesThemOutAndLetsGoOfThemWhenAllAreThere) {
   cluster.Isolate(kC);
   cluster.Run(Seconds(3));
   EXPECT_EQ(ValueAt(kB), std::nullopt);
-  EXPECT_NE(NextExpiryAt(kB), 0u) << "an older write of C may still come";
+  EXPECT_EQ(cluster.host(kB)->machine(kSpace)->size(), Size());
+  EXPECT_EQ(cluster.host(kB)->machine(kSpace)->meta().row_count, 1u)
+      << "an older write of C may still come";
   cluster.Heal();
   cluster.Run(Seconds(4));
-  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(NextExpiryAt(node), 0u);
+  for (const NodeId node : {kA, kB, kC})
+    EXPECT_EQ(cluster.host(node)->machine(kSpace)->meta().row_count, 0u);
 }
 
 TEST_F(Expiry, WhatWasLeftOutIsNotThereWhenTheNamespaceIsStrong) {

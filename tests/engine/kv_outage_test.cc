@@ -28,6 +28,7 @@ struct Written {
 struct Member {
   explicit Member(std::uint64_t lost_kept_ms = 0) {
     limits.lost_kept_ms = lost_kept_ms;
+    map.remember = false;
     Open(kTestSpace);
   }
   void Open(const MapSpace& space) {

@@ -38,12 +38,25 @@ class AbsentMemberTest(unittest.TestCase):
     def metric(self, node, name):
         return admin_api.metrics(self.cluster, node)[name + '{namespace="carts"}']
 
+    def state_bytes(self, node):
+        return int(subprocess.run(['du', '-sb', self.cluster.data(node) / 'map'], capture_output=True, check=False).stdout.split()[0])
+
     def conflicts(self, node, *options):
         return subprocess.run([QUORATE, 'ns', 'conflicts', 'carts', '--at', self.cluster.place(node), *options],
                               text=True, capture_output=True, check=True).stdout
 
     def listed(self, node):
         return json.loads(self.conflicts(node, '--json'))
+
+    @staticmethod
+    def outgrow_log(client):
+        """Takes longer than the clock bound, and returns the last value."""
+        client.retry('NS.QUOTA', 'carts', 0, 0)  # waits for a leader
+        for _ in range(40):
+            value = os.urandom(100_000)
+            client.retry('KV.PUT', 'filler', value, 'W', 2)
+        time.sleep(1)
+        return value
 
     def test_expired_keys_leave_the_quota(self):
         one, two, _ = self.start()
@@ -66,9 +79,7 @@ class AbsentMemberTest(unittest.TestCase):
             keys += one('SET', keys, os.urandom(200_000), 'EXAT', expiry) == 'OK'
         wait_until(lambda: one('DBSIZE') == two('DBSIZE') == 0, 'the keys have left the count', 120)
         for node in 1, 2:
-            def state_bytes():
-                return int(subprocess.run(['du', '-sb', self.cluster.data(node) / 'map'], capture_output=True, check=False).stdout.split()[0])
-            wait_until(lambda: state_bytes() < keys * 200_000 // 4, 'the values have left the disk')
+            wait_until(lambda: self.state_bytes(node) < keys * 200_000 // 4, 'the values have left the disk')
             self.enterContext(self.cluster.client(node)).retry('SET', 'strong', node)
 
     def test_lost_writes_are_listed_after_a_snapshot(self):
@@ -76,13 +87,16 @@ class AbsentMemberTest(unittest.TestCase):
         keys = [f'k{i:03}' for i in range(150)]
         three.retry('CLUSTER.CUT', 1, 2)
         self.assertEqual(three.pipeline([('SET', key, 'lost') for key in keys]), ['OK'] * len(keys))
-        for _ in range(40):
-            one.retry('KV.PUT', 'filler', os.urandom(100_000), 'W', 2)
-        time.sleep(1)  # more than the clock bound
+        self.outgrow_log(one)
         self.assertEqual(one.pipeline([('SET', key, 'won') for key in keys * 2]), ['OK'] * 2 * len(keys))
         self.assertEqual((self.listed(3)['records'], self.listed(3)['missing']), ([], [1, 2]))
         three.retry('CLUSTER.CUT')
         wait_until(lambda: three('MGET', *keys) == [b'won'] * len(keys), 'node 3 has caught up')
+        while not self.cluster.events(3, 'snapshot.started'):  # the logs were not compacted yet
+            three.retry('CLUSTER.CUT', 1, 2)
+            last = self.outgrow_log(one)
+            three.retry('CLUSTER.CUT')
+            wait_until(lambda: three('GET', 'filler') == last, 'node 3 has caught up again')
         wait_until(lambda: sum(member['kept'] == len(keys) for member in self.listed(1)['members'][:2]) == 2, 'the losers have spread')
         for node in self.cluster.ids:
             wait_until(lambda: [record['key'] for record in self.listed(node)['records']] == keys, f'node {node} lists all losers')

@@ -34,7 +34,7 @@ SUBJECTS = [
     (READS, 'cold_reads pairs'),
     (EXPIRY, 'long_timers'),
     (EVENTUAL, 'clock_far_ahead clock_far_off copied_rows deletes_in_parts eventual eventual_clocks_an_hour_off long_absences other_rows '
-               'forks forks_spread unreachable_writes '
+               'forks forks_spread isolated_writers unreachable_writes '
                'quiet replaced_eventual_members switches_cut_off switches_hurried switches_late_words switches_lose_nodes switches_missed'),
     (KEYS, 'quotas sessions switches tiny_limits ttls_and_clocks upgrades swarm'),
     (REFRESHES, 'refreshes'),
@@ -47,6 +47,7 @@ SUBJECTS = [
     (named(SINGLE, 'transfer'), 'careless_operator deaf_leaders transfers'),
     (named(SINGLE, 'drop_namespace'), 'namespaces replaced_members'),
     (named(SINGLE, 'switch_mode'), 'switches switches_hurried'),
+    (named(SINGLE, 'expiring_put'), 'sessions_with_a_member_down'),
     (named(SINGLE, 'set_quota'), 'quotas'),
     (set(), 'locks'),  # lock clients have no weights
     (named(SINGLE, 'replace_member'), 'careless_operator replaced_eventual_members replaced_members'),
