@@ -565,7 +565,9 @@ void Era::Notify(EraContext& context, Peer& peer) {
   have.refresh_floor = RefreshFloor();
   have.adoptions = adoptions_;
   if (context.sends_tips && context.now >= peer.tips_at) {
-    peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
+    // A peer that has not reported may not be in this era yet, and needs tips in the first report that it takes.
+    if (peer.has_reported)
+      peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
     for (const auto& [origin, log] : logs_) {
       const std::optional<OriginPlace> last = log.PlaceAt(log.durable());
       if (last && last->seq > OriginSeq()) have.tips.push_back({origin, *last, IsAdopted(origin)});
