@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "engine/kv/txn.h"
 
 namespace quorate {
@@ -132,10 +133,12 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
 
 std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn) {
   const TxnSummary summary = Summarize(txn);
-  if (!summary.Exceeds(node.settings.engine.kv.txn_sizes())) return std::nullopt;
+  const auto limit = ExceededLimit(summary, node.settings.engine.kv.txn_sizes());
+  if (!limit) return std::nullopt;
   const std::optional<GroupStatus> raft = node.view.StatusOf(group);
   if (summary.writes && raft && raft->mode == Mode::kEventual) return std::nullopt;
-  return ReplyStatusError(node, ReplyStatus::kTooBig);
+  return Error(ErrorCode::kTooBig,
+               "not applied: " + ExceededText(*limit, node.settings.engine.kv.txn_sizes()));
 }
 
 Error VersionError(const NodeContext& node, ClusterVersion needed, const char* feature) {
@@ -269,6 +272,54 @@ std::string LimitsText(const NodeContext& node) {
   return absl::StrCat(text, "; until every member is upgraded, strong transactions are limited to ",
                       limits.max_batch_operations, " writes and ", limits.max_batch_bytes,
                       " bytes");
+}
+
+std::string ExceededText(SizeLimit limit, const SizeLimits& sizes) {
+  const auto text = [](const char* what, std::size_t most, const char* unit) {
+    return absl::StrCat(what, " exceeds the limit of ", most, " ", unit);
+  };
+  switch (limit) {
+    case SizeLimit::kKey:
+      return text("a key", sizes.max_key_bytes, "bytes per key");
+    case SizeLimit::kValue:
+      return text("a value", sizes.max_value_bytes, "bytes per value (max_value_bytes)");
+    case SizeLimit::kOperations:
+      return text("the request", sizes.max_batch_operations, "keys and conditions");
+    case SizeLimit::kBytesSent:
+      return absl::StrCat(text("the request", sizes.max_batch_bytes, "bytes sent"),
+                          ", with at most ", sizes.max_value_bytes, " bytes per value");
+    case SizeLimit::kBytesReturned:
+      return text("the reply", kTxnReplyFactor * sizes.max_batch_bytes, "bytes returned");
+  }
+  UNREACHABLE("every size limit has a text");
+}
+
+std::optional<SizeLimit> ExceededLimit(const TxnSummary& summary, const SizeLimits& sizes) {
+  if (!summary.Exceeds(sizes)) return std::nullopt;
+  if (summary.longest_key > sizes.max_key_bytes) return SizeLimit::kKey;
+  if (summary.longest_value > sizes.max_value_bytes) return SizeLimit::kValue;
+  return summary.bytes > sizes.max_batch_bytes ? SizeLimit::kBytesSent : SizeLimit::kOperations;
+}
+
+std::optional<SizeLimit> ExceededLimit(const NodeContext& node, const service::Request& request) {
+  TxnSummary summary;
+  if (const auto* const execute = std::get_if<service::Execute>(&request)) {
+    summary = Summarize(*execute->txn);
+  } else if (const auto* const watch = std::get_if<service::Watch>(&request)) {
+    summary.operations = watch->keys.size();
+    for (const std::string& key : watch->keys) {
+      summary.bytes += key.size();
+      summary.longest_key = std::max(summary.longest_key, key.size());
+    }
+  }
+  return ExceededLimit(summary, node.settings.engine.kv.txn_sizes());
+}
+
+Error NamingLimit(const NodeContext& node, Error error, std::optional<SizeLimit> limit) {
+  if (error.code != ErrorCode::kTooBig || !limit) return error;
+  const std::string exceeded = ExceededText(*limit, node.settings.engine.kv.txn_sizes());
+  error.text = absl::StrReplaceAll(error.text, {{LimitsText(node), exceeded}});
+  return error;
 }
 
 std::optional<Error> ResultError(const NodeContext& node, const service::Result& result,

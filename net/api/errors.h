@@ -2,6 +2,7 @@
 //
 // Model: each text says whether the request was applied.
 #pragma once
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -33,7 +34,15 @@ Error NoNamespaceError();
 Error ExecAbortedError();
 Error LoginThrottledError();
 
+// All size limits, for a TOOBIG error whose cause is not known.
 std::string LimitsText(const NodeContext& node);
+enum class SizeLimit : std::uint8_t { kKey, kValue, kOperations, kBytesSent, kBytesReturned };
+std::string ExceededText(SizeLimit limit, const SizeLimits& sizes);
+// The first limit that a request exceeds whatever the stored values are.
+std::optional<SizeLimit> ExceededLimit(const TxnSummary& summary, const SizeLimits& sizes);
+std::optional<SizeLimit> ExceededLimit(const NodeContext& node, const service::Request& request);
+// Narrows a TOOBIG error from all limits to `limit`. Other errors are returned unchanged.
+Error NamingLimit(const NodeContext& node, Error error, std::optional<SizeLimit> limit);
 std::string NameOfSpace(const NodeContext& node, GroupId group);
 
 }  // namespace quorate

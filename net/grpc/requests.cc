@@ -34,14 +34,17 @@ std::optional<GroupId> FindGroup(Rpc& rpc) {
 
 void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
                std::function<void(service::Result&)> then) {
-  rpc.Ask(scope, std::move(request), [&rpc, then = std::move(then)](service::Result& result) {
-    // A call states the mode that it requires each time, so it has no earlier choice that a switch could outdate.
-    Outcome& outcome = result.outcome;
-    if (outcome.refusal == Refusal::kWrongEpoch) outcome.refusal = Refusal::kWrongMode;
-    if (result.failure == service::Failure::kOptionsNeedMode) result.failure = {};
-    if (const std::optional<Error> error = ResultError(rpc.node(), result)) return rpc.Fail(*error);
-    then(result);
-  });
+  const std::optional<SizeLimit> limit = ExceededLimit(rpc.node(), request);
+  rpc.Ask(scope, std::move(request),
+          [&rpc, limit, then = std::move(then)](service::Result& result) {
+            // A call states the mode that it requires each time, so it has no earlier choice that a switch could outdate.
+            Outcome& outcome = result.outcome;
+            if (outcome.refusal == Refusal::kWrongEpoch) outcome.refusal = Refusal::kWrongMode;
+            if (result.failure == service::Failure::kOptionsNeedMode) result.failure = {};
+            if (const std::optional<Error> error = ResultError(rpc.node(), result))
+              return rpc.Fail(NamingLimit(rpc.node(), *error, limit));
+            then(result);
+          });
 }
 
 std::optional<history::Result> TakeHistoryResult(service::Result& result) {

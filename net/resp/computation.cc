@@ -9,7 +9,9 @@ namespace quorate {
 
 TxnResult Computation::Execute(const Txn& txn) {
   TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
-  if (result.status == ReplyStatus::kTooBig || out_.size() > max_reply_bytes()) AbortAsTooBig();
+  if (result.status == ReplyStatus::kTooBig)
+    AbortAsTooBig(ExceededLimit(Summarize(txn), rows_.sizes()));
+  if (out_.size() > max_reply_bytes()) AbortAsTooBig(SizeLimit::kBytesReturned);
   return result;
 }
 
@@ -41,8 +43,9 @@ void Computation::Abort(std::string error) {
   if (error_.empty()) error_ = std::move(error);
 }
 
-void Computation::AbortAsTooBig() {
+void Computation::AbortAsTooBig(std::optional<SizeLimit> limit) {
   const SizeLimits& sizes = rows_.sizes();
+  if (limit) return Abort("TOOBIG not applied: " + ExceededText(*limit, sizes));
   Abort(absl::StrCat("TOOBIG not applied: the limits are ", sizes.max_key_bytes, " bytes per key, ",
                      sizes.max_value_bytes, " bytes per value, and ", max_reply_bytes(),
                      " bytes per reply"));
@@ -71,7 +74,8 @@ service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& worksp
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
     if (!computation.is_aborted()) one.step(computation);
-    if (reply_.size() > computation.max_reply_bytes()) computation.AbortAsTooBig();
+    if (reply_.size() > computation.max_reply_bytes())
+      computation.AbortAsTooBig(SizeLimit::kBytesReturned);
   }
   cursors_.Share(workspace);
   if (!computation.is_aborted()) return Verdict::kKeepWrites;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/api/procedure.h"
+#include "net/api/errors.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/procedure_cursors.h"
 #include "net/resp_codec/resp.h"
@@ -41,7 +42,8 @@ class Computation {
 
   // The first error counts.
   void Abort(std::string error);
-  void AbortAsTooBig();
+  // nullopt: the limit is not known.
+  void AbortAsTooBig(std::optional<SizeLimit> limit);
   bool is_aborted() const { return !error_.empty() || rows_.has_failed(); }
   const std::string& error() const { return error_; }
 

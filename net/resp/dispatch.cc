@@ -84,6 +84,18 @@ void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
   draft.txn.Reserve(bytes);
   OpsFormatter format = info.translate(words, draft);
   if (draft.operations() == 0) return format({}, {}, session.reply());
+  // The service refuses an oversized one, and `Ask` names the limit. Small requests skip the check.
+  const SizeLimits sizes = session.node().settings.engine.kv.txn_sizes();
+  const bool is_small =
+      draft.operations() <= sizes.max_batch_operations &&
+      bytes <= std::min({sizes.max_key_bytes, sizes.max_value_bytes, sizes.max_batch_bytes});
+  if (!is_small && Summarize(*draft.txn).Exceeds(sizes)) {
+    return session.Ask(
+        service::Execute{std::move(draft.txn)},
+        [format = std::move(format)](const service::Result& result, ValueWriter& out) {
+          format(std::get<TxnResult>(result.body).results, result, out);
+        });
+  }
   session.Execute(std::move(draft.txn), std::move(format));
 }
 
@@ -134,10 +146,11 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
   RunAsTransaction(session, *info, words);
 }
 
-void RefuseOversized(Session& session, Words words) {
+void RefuseOversized(Session& session, Words words, SizeLimit limit) {
   // The transaction that follows would run without the protection that its client expects.
   if (!words.empty() && Is(words[0], "WATCH")) session.state().multi.has_failed = true;
-  RefuseCommand(session, "TOOBIG not applied: " + LimitsText(session.node()));
+  RefuseCommand(session, "TOOBIG not applied: " +
+                             ExceededText(limit, session.node().settings.engine.kv.txn_sizes()));
 }
 
 }  // namespace quorate

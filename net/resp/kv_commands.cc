@@ -140,10 +140,12 @@ void SubmitKvWrite(Session& call, service::Execute write, const KvWriteOptions& 
     return call.Fail(*error);
   write.copies = options.copies;
   write.request_id = options.id;
-  call.Submit(std::move(write), [&node = call.node(), request_id = options.id_text, format](
+  const auto limit =
+      ExceededLimit(Summarize(*write.txn), call.node().settings.engine.kv.txn_sizes());
+  call.Submit(std::move(write), [&node = call.node(), limit, request_id = options.id_text, format](
                                     const service::Result& result, ValueWriter& out) {
     if (const auto error = ResultError(node, result, request_id))
-      return out.Error(error->message());
+      return out.Error(NamingLimit(node, *error, limit).message());
     format(std::get<TxnResult>(result.body), out);
   });
 }

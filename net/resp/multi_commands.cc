@@ -48,7 +48,9 @@ void Queue(Session& call, Words words, const auto& make) {
   }
   if (fits()) return call.reply().Simple("QUEUED");
   multi.has_failed = true;
-  call.Error(absl::StrCat("TOOBIG transaction too large: ", LimitsText(call.node())));
+  const SizeLimit limit =
+      bytes > limits.max_txn_bytes ? SizeLimit::kBytesSent : SizeLimit::kOperations;
+  call.Error("TOOBIG transaction too large: " + ExceededText(limit, limits.txn_sizes()));
 }
 
 ProcedureCursors CursorsOf(Session& call) {

@@ -17,6 +17,14 @@ constexpr std::size_t kMaxToldToStranger = 4 << 10;
 constexpr std::size_t kBytesBesideTxn = 64 << 10;  // the command's name and options
 constexpr std::size_t kKeptWords = 1024;
 
+// The only limit that `command` can still exceed if its arguments are within all of them.
+std::optional<SizeLimit> LimitOnStoredValues(const NodeContext& node, const CommandInfo* command) {
+  if (node.view.cluster_version() < kClusterVersion3) return std::nullopt;  // lower limits apply
+  if (command == FindCommand("append")) return SizeLimit::kValue;
+  if (command == FindCommand("mget")) return SizeLimit::kBytesReturned;
+  return std::nullopt;
+}
+
 }  // namespace
 
 Session::Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out,
@@ -247,7 +255,8 @@ void Session::Dispatch(RespReader::Found found, const CommandInfo* info) {
   if (found == RespReader::Found::kRequest) {
     RunCommand(*this, info, words_);
   } else {
-    RefuseOversized(*this, words_);
+    const bool has_too_many = words_.size() + reader_.words_to_skip() > Limits().words;
+    RefuseOversized(*this, words_, has_too_many ? SizeLimit::kOperations : SizeLimit::kBytesSent);
   }
   if (std::exchange(is_rejected_, false)) return sessions_.stats.CountRejection(info);
   if (must_wait()) return;  // it runs again
@@ -307,11 +316,13 @@ void Session::Submit(service::Request&& request, Formatter format) {
 }
 
 void Session::Ask(service::Request&& request, Formatter format) {
-  Submit(std::move(request),
-         [this, format = std::move(format)](const service::Result& result, ValueWriter& out) {
-           if (const auto error = ResultError(node(), result)) return WriteError(*error, out);
-           format(result, out);
-         });
+  const std::optional<SizeLimit> limit = ExceededLimit(node(), request);
+  Submit(std::move(request), [this, limit, format = std::move(format)](
+                                 const service::Result& result, ValueWriter& out) {
+    if (const auto error = ResultError(node(), result))
+      return WriteError(NamingLimit(node(), *error, limit), out);
+    format(result, out);
+  });
 }
 
 void Session::Execute(OwnedTxn txn, OpsFormatter format) {
@@ -332,7 +343,9 @@ void Session::SubmitStep(service::Request&& request, Formatter next) {
 void Session::Format(const Pending& pending, const service::Result& result) {
   RespWriter out(out_, pending.version);
   if (pending.format) return pending.format(result, out);
-  if (const auto error = ResultError(node(), result)) return out.Error(error->message());
+  if (const auto error = ResultError(node(), result))
+    return out.Error(
+        NamingLimit(node(), *error, LimitOnStoredValues(node(), pending.command)).message());
   const auto& txn = std::get<TxnResult>(result.body);
   if (pending.procedure == nullptr) {
     pending.format_ops(txn.results, result, out);

@@ -83,7 +83,7 @@ std::string FloatText(long double number) {
 bool GrowTo(Computation& call, std::string& value, std::size_t size) {
   if (size <= value.size()) return true;
   if (size > call.rows().sizes().max_value_bytes) {
-    call.AbortAsTooBig();
+    call.AbortAsTooBig(SizeLimit::kValue);
     return false;
   }
   value.resize(size);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "net/api/errors.h"
 #include "net/resp/session.h"
 
 namespace quorate {
@@ -52,6 +53,6 @@ bool WaitsForEarlier(const Session& session, const CommandInfo& info);
 // `info`: that of the first word, or nullptr.
 void RunCommand(Session& session, const CommandInfo* info, Words words);
 // `words`: as much of the request as was read.
-void RefuseOversized(Session& session, Words words);
+void RefuseOversized(Session& session, Words words, SizeLimit limit);
 
 }  // namespace quorate

@@ -41,6 +41,8 @@ class RespReader {
   absl::StatusOr<Step> Read(std::string_view bytes, const RespLimits& limits,
                             std::vector<std::string_view>& words);
   std::size_t held_bytes() const { return spans_.capacity() * sizeof(Span) + unquoted_.capacity(); }
+  // After kOversized: how many words of that request were not read.
+  std::size_t words_to_skip() const { return words_to_skip_; }
 
  private:
   struct Span {

@@ -229,23 +229,45 @@ TEST(Commands, WaitForCopies) {
 
 std::string Long(std::size_t bytes) { return std::string(bytes, 'x'); }
 
-TEST(Commands, NameTheLimitsThatTheyAreBeyond) {
-  const std::string limits =
-      "the limits are 4096 bytes per key, 1048576 bytes per value, and per command or transaction "
-      "65536 keys and conditions, 20971520 bytes sent";
-  TestClient talk;
-  for (const Line& line : std::vector<Line>{{"DEL", Long(4097)},
-                                            {"DEL", Long(4097), "a"},
-                                            {"GET", Long(4097)},
-                                            {"KV.GET", Long(4097)},
-                                            {"WATCH", Long(4097)},
-                                            {"SET", "a", Long((1 << 20) + 1)},
-                                            {"KV.PUT", "a", Long((1 << 20) + 1)},
-                                            {"INCR", Long(4097)}}) {
-    const std::string reply = talk.Say(line);
-    EXPECT_EQ(reply.substr(0, 7), "-TOOBIG") << line[0];
-    EXPECT_NE(reply.find(limits), std::string::npos) << line[0] << reply;
-  }
+TEST(Commands, NameTheLimitThatTheyExceed) {
+  Settings settings;
+  settings.engine.kv.max_value_bytes = 5000;
+  settings.engine.kv.max_txn_operations = 10;
+  settings.engine.kv.max_txn_bytes = 12'000;
+  TestClient client(settings);
+  const auto expect = [&client](const std::string& limit, const std::vector<Line>& lines) {
+    for (const Line& line : lines) {
+      const std::string reply = client.Say(line);
+      EXPECT_EQ(reply.substr(0, 7), "-TOOBIG") << line[0];
+      EXPECT_NE(reply.find("exceeds the limit of " + limit), std::string::npos) << line[0] << reply;
+    }
+  };
+  const std::string key = Long(4097);
+  const std::string full = Long(5000);
+  ASSERT_EQ(client.Say({"SET", "a", full}), "+OK\r\n");
+  expect("4096 bytes per key", {{"DEL", key},
+                                {"DEL", key, "a"},
+                                {"GET", key},
+                                {"MGET", key},
+                                {"KV.GET", key},
+                                {"WATCH", key},
+                                {"INCR", key},
+                                {"APPEND", key, "x"},
+                                {"RENAME", "a", key}});
+  expect("5000 bytes per value", {{"SET", "a", full + "x"},
+                                  {"KV.PUT", "a", full + "x"},
+                                  {"APPEND", "a", "x"},
+                                  {"SETRANGE", "a", "5000", "x"}});
+  expect("10 keys", {Line(12, "DEL"), Line(100, "MGET")});
+  expect("12000 bytes sent",
+         {{"MSET", "a", full, "b", full, "c", full}, {"SET", "a", Long(1 << 20)}});
+  expect("24000 bytes returned", {{"MGET", "a", "a", "a", "a", "a"}});
+  client.Send("UNWATCH\nMULTI\nGET " + key + "\n");
+  expect("4096 bytes per key", {Line(1, "EXEC")});
+  client.Say({"MULTI"});
+  expect("10 keys", {Line(12, "DEL")});
+  client.Send("DISCARD\nNS.MODE default eventual\n");
+  expect("4096 bytes per key", {{"SET", key, "v"}, {"KV.PUT", key, "v"}});
 }
 
 TEST(Commands, OfAValueAsLargeAsItMayBeAreTaken) {
