@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
@@ -63,6 +64,37 @@ const char* SectionOf(const CommandInfo& info) {
   return info.keys.first == 0 ? "connection" : "string";
 }
 
+struct CommandsOfRelease {
+  const char* release;
+  const char* added;  // names, separated by spaces
+};
+constexpr CommandsOfRelease kCommandsByRelease[] = {
+    {"0.1.0",
+     "append auth client cluster.add cluster.cut cluster.members cluster.remove "
+     "cluster.replace cluster.status cluster.transfer command config dbsize decr decrby del "
+     "discard echo exec exists expire expireat expiretime get getdel getex getset hello incr "
+     "incrby info kv.get kv.put kv.range mget mset msetnx multi ns.conflicts ns.create ns.drop"
+     " ns.info ns.list ns.mode ns.quota ns.use persist pexpire pexpireat pexpiretime ping "
+     "psetex pttl quit readonly readwrite reset scan select set setex setnx strlen time ttl "
+     "type unlink unwatch wait watch"},
+    {"0.2.0",
+     "backup.history backup.import backup.load backup.open backup.read bitcount cluster.health"
+     " cluster.resetclock copy eval eval_ro evalsha evalsha_ro flushall flushdb getbit "
+     "getrange incrbyfloat keys kv.watch ns.history randomkey rename renamenx script setbit "
+     "setrange substr touch"},
+    {"0.3.0", "backup.age cluster.scrub ns.restore"},
+    {"0.5.0", "kv.del"},
+};
+
+const char* FirstReleaseOf(const CommandInfo& info) {
+  for (const auto& [release, added] : kCommandsByRelease) {
+    for (const auto name : absl::StrSplit(added, ' ')) {
+      if (name == info.name) return release;
+    }
+  }
+  return "unreleased";
+}
+
 void WriteDocsOf(const CommandInfo& info, ValueWriter& out) {
   const std::vector<std::string_view> arguments = ArgumentsOf(info.syntax);
   out.Bulk(info.name);
@@ -70,7 +102,7 @@ void WriteDocsOf(const CommandInfo& info, ValueWriter& out) {
   out.Bulk("summary");
   out.Bulk(info.about);
   out.Bulk("since");
-  out.Bulk("0.1.0");
+  out.Bulk(FirstReleaseOf(info));
   out.Bulk("group");
   out.Bulk(SectionOf(info));
   if (arguments.empty()) return;

@@ -333,6 +333,17 @@ static_assert(std::is_sorted(std::begin(kCommands), std::end(kCommands),
 
 constexpr std::size_t kMaxNameBytes = 32;
 
+const char* PermissionCell(const CommandInfo& info) {
+  // A script's writes are checked as it makes them.
+  if (info.run == RunEval && info.access == kWrite) return "read; write if the script writes";
+  if (info.run == RunConfig) return "any user for GET; admin for SET";
+  const std::string_view name = info.name;
+  if (info.access == kRead && (name.starts_with("cluster.") || name == "ns.list"))
+    return "any user";
+  const char* const needs[] = {"none", "any user", "read", "write", "admin"};
+  return needs[static_cast<std::size_t>(info.access)];
+}
+
 // The first two cells of its row in the reference.
 std::string ReferenceCells(const CommandInfo& info) {
   std::string syntax;  // a bar would end the cell
@@ -377,8 +388,6 @@ std::string CommandReference() {
       "|---|---|\n"
       "| `NS.*` | Refers to the namespace that the command names. |\n"
       "| `CLUSTER.*`, `CONFIG` | Refers to `*` (all namespaces). |\n"
-      "| `CLUSTER.HEALTH`, `CLUSTER.MEMBERS`, `CLUSTER.STATUS` | Any authenticated user. |\n"
-      "| `NS.LIST`, `CONFIG GET` | Any authenticated user. |\n"
       "| `CLIENT LIST`, `CLIENT KILL`, `SCRIPT FLUSH` | `admin` on `*`. |\n"
       "| `EVAL`, `EVALSHA` | `read` to run a script, and `write` for each write that it makes. |\n"
       "| `FLUSHALL` | `write` on every namespace. |\n"
@@ -388,12 +397,7 @@ std::string CommandReference() {
       "| Command | Description | Permission | In MULTI |\n"
       "|---|---|---|---|\n";
   for (const CommandInfo& info : kCommands) {
-    const char* const needs[] = {"none", "any user", "read", "write", "admin"};
-    // A script's writes are checked as it makes them.
-    const char* const permission = info.run == RunEval && info.access == kWrite
-                                       ? "read; write if the script writes"
-                                       : needs[static_cast<std::size_t>(info.access)];
-    absl::StrAppend(&page, ReferenceCells(info), " ", permission, " | ",
+    absl::StrAppend(&page, ReferenceCells(info), " ", PermissionCell(info), " | ",
                     info.may_be_queued() || info.run == RunEval ? "yes" : "", " |\n");
   }
   page +=

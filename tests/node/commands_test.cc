@@ -270,6 +270,17 @@ TEST(Commands, NameTheLimitThatTheyExceed) {
   expect("4096 bytes per key", {{"SET", key, "v"}, {"KV.PUT", key, "v"}});
 }
 
+TEST(Commands, AreDatedToTheirFirstRelease) {
+  TestClient client;
+  for (const auto& [name, release] : {std::pair{"get", "0.1.0"},
+                                      {"getbit", "0.2.0"},
+                                      {"ns.restore", "0.3.0"},
+                                      {"kv.del", "0.5.0"}})
+    EXPECT_NE(client.Say({"COMMAND", "DOCS", name}).find(release), std::string::npos) << name;
+  EXPECT_EQ(client.Send("COMMAND DOCS\n").find("unreleased"), std::string::npos)
+      << "add the new command to kCommandsByRelease";
+}
+
 TEST(Commands, OfAValueAsLargeAsItMayBeAreTaken) {
   Settings settings;
   settings.engine.kv.max_value_bytes = 8 << 20;
