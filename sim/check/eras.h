@@ -99,6 +99,9 @@ class Eras {
   void OnTipsReceived(NodeId node, NodeId from, EraId era);
   // Why a fork is beyond the limits of the repair; nullptr: none is.
   const char* exceeded_fork_limit() const { return exceeded_fork_limit_; }
+  const Branches* BranchesOf(EraId era) const {
+    return groups_.contains(era) ? &groups_.at(era).branches : nullptr;
+  }
   bool AreOnOneBranch(EraId era, const NodeSet& nodes) const;
   // A row of this namespace is another one than it was, on that disk.
   void OnSpoiled(NodeId node, GroupId group);

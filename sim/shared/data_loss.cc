@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "absl/strings/str_cat.h"
+#include "sim/check/eras.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -49,6 +50,31 @@ void RollBackToLogStart(DiskCopy& copy) {
     if (row.era == copy.state->era && !row.skipped)
       copy.state->merged.Raise(row.origin, row.dropped.seq);
   }
+}
+
+// The restored node has to read its branch and the entry before it. The other branch has no copy of the former.
+std::optional<std::string> FindLossInNewerBranch(const std::vector<DiskCopy>& copies,
+                                                 const Eras& eras, GroupId group) {
+  for (const DiskCopy& copy : copies) {
+    for (const auto& log : copy.logs) {
+      const auto [era, origin] = log.first;
+      const Branches* const branches = eras.BranchesOf({group, era});
+      if (branches == nullptr || !branches->forks().contains(origin)) continue;
+      const Branches::Fork& fork = branches->forks().at(origin);
+      if (fork.has_yielded || !fork.on_newer.contains(copy.node)) continue;
+      for (const std::uint64_t hole : log.second.holes) {
+        const auto has_copy = [&](const DiskCopy& other) {
+          const auto theirs = other.logs.find(log.first);
+          return (hole == fork.base.value() || fork.on_newer.contains(other.node)) &&
+                 theirs != other.logs.end() && theirs->second.start < hole &&
+                 hole <= theirs->second.last && !theirs->second.holes.contains(hole);
+        };
+        if (hole >= fork.base.value() && std::ranges::none_of(copies, has_copy))
+          return absl::StrCat("entry ", hole, " of the new branch of origin ", origin.value());
+      }
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -253,8 +279,10 @@ std::map<GroupId, std::string> DataLoss::FindLosses() const {
   std::map<GroupId, std::string> losses;
   for (const GroupId group : members_.groups()) {
     if (group == kSystemGroup) continue;
-    if (std::optional<std::string> lost = FindLoss(CopiesOf(disks, group), ContextOf(group)))
-      losses[group] = *std::move(lost);
+    const std::vector<DiskCopy> copies = CopiesOf(disks, group);
+    std::optional<std::string> lost = FindLoss(copies, ContextOf(group));
+    if (!lost) lost = FindLossInNewerBranch(copies, invariants_.eras(), group);
+    if (lost) losses[group] = *std::move(lost);
   }
   return losses;
 }
