@@ -279,6 +279,15 @@ void Era::OnCollect(EraContext& context, Index index, const Collect& collect) {
 }
 
 void Era::CheckWaiting(EraContext& context) {
+  // A release may name entries of a branch that was given up since. They never arrive.
+  if (waiting_for_merge_ && waiting_for_merge_->horizon == Stamp() && !waiting_for_merge_->rows) {
+    const VersionVector named = std::exchange(waiting_for_merge_->needs, {});
+    for (const OriginAt& at : named.origins()) {
+      const std::optional<OriginPlace> end =
+          IsAdopted(at.origin) ? logs_.at(at.origin).last() : BranchAdoptedByPeer(at.origin);
+      waiting_for_merge_->needs.Raise(at.origin, end ? std::min(at.seq, end->seq) : at.seq);
+    }
+  }
   if (!waiting_for_merge_ || !merged().Covers(waiting_for_merge_->needs)) return;
   const bool differs = waiting_for_merge_->rows && waiting_for_merge_->rows != rows_;
   SOMETIMES(differs, "mode.ended_with_other_rows");

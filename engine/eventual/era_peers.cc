@@ -249,6 +249,7 @@ void Era::OnTips(EraContext& context, Peer& peer, const EraHave& message) {
     if (relation == Forks::Relation::kForked) OnFork(context, peer, tip.origin);
     if (relation == Forks::Relation::kSame) forks_.Remove(peer.node, tip.origin);
     forks_.SetTip(peer.node, tip);
+    if (tip.is_adopted) CheckWaiting(context);
   }
 }
 

@@ -177,7 +177,9 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
     eras_.Run(context, *slot, [](Era& era, EraContext&) { era.OnStrip(); });
   if (slot != nullptr && waiting.kind == EntryKind::kRelease) {
     const std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
-    if (release && release->era == slot->era.era() && !is_alone()) {
+    // It may have been applied without the entries of a branch that was given up.
+    const bool is_waived = release && raft->replays() && !slot->era.have().Covers(release->upto);
+    if (release && release->era == slot->era.era() && !is_alone() && !is_waived) {
       return wait_for(release->upto, [&](Era& era, EraContext& in) {
         era.OnRelease(in, waiting.index, *release);
       });
