@@ -212,6 +212,11 @@ bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
   if (read.id != reading_) return false;
   reading_ = PortRequest();
   EraSlot* const slot = SlotOfJob(logs);
+  // The restored node has republished this branch before it gave it up, and has no copy to repair it with.
+  if (slot != nullptr && !read.batch && !job_->is_own_branch) {
+    job_->last_common = job_->last_common.value_or(Stamp());
+    job_->next = logs.BoundsOf(job_->log)->last + 1;
+  }
   if (slot == nullptr || !read.batch) return true;  // the timer reads it again
   if (!job_->last_common) {
     Compare(logs, *slot, *read.batch);
