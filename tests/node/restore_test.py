@@ -21,7 +21,7 @@ from grpc_client import GrpcCluster, Stub, failure
 from grpc_main import main
 
 QUORATE, NODE = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
-STORAGE_PAGE = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate/storage.md'
+BACKUPS_PAGE = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate/backups.md'
 PORT = 19400
 KEYS = 20_000
 FIRST_LONG_REVISION = 10 ** 14  # Lua prints 14 digits
@@ -124,7 +124,7 @@ class RestoreTest(unittest.TestCase):
             shutil.copytree(cluster.data(node), cluster.directory / f'copy{node}')
         cluster.start(NODE, 1, 2, 3)
         revision = self.put(cluster)
-        command = re.search(r'rm -r .*RESTORED', STORAGE_PAGE.read_text(encoding='utf-8'))[0]
+        command = re.search(r'rm -r .*RESTORED', BACKUPS_PAGE.read_text(encoding='utf-8'))[0]
         for _ in range(2):
             cluster.kill()
             for node in cluster.ids:
@@ -216,7 +216,7 @@ class RestoreTest(unittest.TestCase):
         self.back_up_many_keys()
         target = self.cluster()
         self.pause_a_restore(target).kill()
-        commands = re.search(r"printf '(.*)\\n'", STORAGE_PAGE.read_text(encoding='utf-8'))[1].split(r'\n')
+        commands = re.search(r"printf '(.*)\\n'", BACKUPS_PAGE.read_text(encoding='utf-8'))[1].split(r'\n')
         with target.client(1) as client:
             self.assertEqual([client(*command.split()) for command in commands][1:], ['OK', 'OK'])
             self.assertEqual([client('NS.DROP', 'etcd'), client('NS.DROP', 'carts'), client('DBSIZE')], [1, 2, 0])

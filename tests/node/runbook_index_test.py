@@ -13,6 +13,12 @@ DOCS = HERE.parents[1] / 'docs/operate'
 # By page and heading: a file of this directory, or FILE:NAME for its tests whose names start with test_NAME.
 # The tests run a node's command instead of systemd, podman and kubectl. None installs from source.
 RUNBOOKS = {
+    'backups.md': {
+        'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
+        'An interrupted restore': 'restore_test.py:a_killed_restore',
+        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
+        'An old copy in a running cluster': 'repair_test.py:a_disk_snapshot',
+    },
     'clocks.md': {
         'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',
         'A node that refuses eventual writes': 'runbooks_test.py:a_node_that_refuses_eventual_writes',
@@ -22,6 +28,12 @@ RUNBOOKS = {
         'Starting from a backup file': 'runbooks_test.py:start_from_a_backup_file',
         'Every replica has lost its state': 'rebuild_test.py:the_same_key_of_compacted_logs rebuild_test.py:an_unrepairable',
         'Salvage': 'salvage_test.py rebuild_test.py:salvage runbooks_test.py:compare_survivors',
+    },
+    'disk-faults.md': {
+        'Full disk': 'disk_full_test.py',
+        'Slow and stalled disks': 'gray_disk_test.py shared_faults_test.py:slow_disks shared_faults_test.py:a_node_that_is_short',
+        'Hung disk': 'hung_disk_test.py',
+        **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions', 'Files of another node'], 'io_errors_test.py'),
     },
     'kubernetes.md': {
         **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
@@ -62,16 +74,6 @@ RUNBOOKS = {
     'secure-cluster.md': dict.fromkeys(
         ['1. Create certificates and users', '2. Start the nodes', '3. Write data and switch modes', '4. Replace a member'],
         'docs_test.py:the_secure_cluster'),
-    'storage.md': {
-        'Full disk': 'disk_full_test.py',
-        'Slow and stalled disks': 'gray_disk_test.py shared_faults_test.py:slow_disks shared_faults_test.py:a_node_that_is_short',
-        'Hung disk': 'hung_disk_test.py',
-        **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions', 'Files of another node'], 'io_errors_test.py'),
-        'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
-        'An interrupted restore': 'restore_test.py:a_killed_restore',
-        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories '
-                                      'repair_test.py:a_disk_snapshot',
-    },
     'tls-and-passwords.md': {
         'Checking certificates': 'certificates_test.py:the_configuration_check',
         'Renewing certificates': 'certificates_test.py:sighup runbooks_test.py:change_the_certificate_authority',
@@ -89,15 +91,17 @@ RUNBOOKS = {
 # Pages and sections that have no steps of their own to follow.
 REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'production.md']
 REFERENCE_SECTIONS = {
+    'backups.md': ['What a backup holds'],
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
+    'disk-faults.md': ['Disk faults'],
     'kubernetes.md': ['Kubernetes'],
     'long-outages.md': ['Long outages', 'What an absence costs', 'What to watch', 'When the member returns'],
     'members.md': ['How it works', 'Eventual namespaces', 'Host names and unreachable peers'],
     'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Log', 'Exit codes'],
     'repair.md': ['Repair'],
     'secure-cluster.md': ['Set up a secure cluster', 'On separate machines'],
-    'storage.md': ['Storage and backups', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
+    'storage.md': ['Storage and memory', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
     'upgrades.md': ['Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],

@@ -202,13 +202,13 @@ class StorageTest(Runbook):
 
     def test_backup_and_restore(self):
         self.create()
-        self.shell(documented('storage.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
+        self.shell(documented('backups.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
         self.cluster.kill()
-        self.shell(documented('storage.md', 'quorate backup --verify'))
+        self.shell(documented('backups.md', 'quorate backup --verify'))
         (self.directory / 'new').mkdir()
         self.cluster = self.enterContext(Cluster(self.directory / 'new', PORT + 30, size=1))
         self.cluster.create(NODE)
-        self.shell(documented('storage.md', 'quorate restore'), {'new1:7001': self.cluster.place(1)})
+        self.shell(documented('backups.md', 'quorate restore'), {'new1:7001': self.cluster.place(1)})
         self.assert_serve(1)
 
     def found_anew(self, start, replacements=None, code=0):
@@ -224,7 +224,7 @@ class StorageTest(Runbook):
 
     def test_start_from_a_backup_file(self):
         self.create()
-        self.shell(documented('storage.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
+        self.shell(documented('backups.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
         self.cluster.kill()
         self.assertIn('quorate restore', self.found_anew('quorate-node alone OLD', {'OLD-DIRECTORY': 'monday.backup'}, code=78))
         self.assertIn('quorate backup --verify', self.shell('quorate-node check monday.backup', code=78))
@@ -257,13 +257,13 @@ class StorageTest(Runbook):
 
     def test_copy_a_directory_and_force_a_new_cluster_from_it(self):
         self.create()
-        stop, copy, start = documented('storage.md', 'systemctl stop').split(' && ')
+        stop, copy, start = documented('backups.md', 'systemctl stop').split(' && ')
         self.assertEqual((stop, start), ('systemctl stop quorate', 'systemctl start quorate'))
         self.cluster.stop(1)
         self.shell(copy, {'/var/lib/quorate': 'node1'})
         self.assert_serve(2, 3)
         self.cluster.start(NODE, 1)
-        self.shell(documented('storage.md', 'quorate-node check BACKUP'))
+        self.shell(documented('backups.md', 'quorate-node check BACKUP'))
         self.assert_serve(1)
         with self.cluster.client(1) as client:
             client.retry('SET', 'after the copy', 1)

@@ -49,7 +49,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.restarts': (
             'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
             'damage](../operate/operations.md#confirming-damage). It closes its connections and starts again in the same process.',
-            'See [I/O errors](../operate/storage.md#io-errors).'),
+            'See [I/O errors](../operate/disk-faults.md#io-errors).'),
         'node.stopped': (
             'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
             'operation (74).',
@@ -95,7 +95,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'This node now uses this [cluster version](../operate/upgrades.md#cluster-version). A version above 1 is also logged after '
             'each start.', ''),
         'node.restored': (
-            'Every history has restarted after [a restore of all data directories](../operate/storage.md#copies-of-a-data-directory), '
+            'Every history has restarted after [a restore of all data directories](../operate/backups.md#copies-of-a-data-directory), '
             'and the file `DATA/RESTORED` is removed.', ''),
         'alarm.raised': ('The node has raised this alarm for a namespace, or for the whole node (`*`). Each further namespace, peer or '
                          'file gets a line too, at most ten at a time; `suppressed` counts the rest.',
@@ -186,10 +186,10 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'storage.taken_back': ('The state of this namespace was copied back from the files that had been set aside.', ''),
         'storage.unreadable': (
             'Reads fail with an I/O error, or return wrong bytes. The node keeps trying. For the log, and while it cannot start, it '
-            'logs this once a second.', 'Check the disk. See [I/O errors](../operate/storage.md#io-errors).'),
+            'logs this once a second.', 'Check the disk. See [I/O errors](../operate/disk-faults.md#io-errors).'),
         'storage.compaction_failed': (
             'Compactions of the state store have begun to fail. The node keeps trying, and holds writes back if too many files gather.',
-            'Correct what `why` names. See [failing compactions](../operate/storage.md#failing-compactions).'),
+            'Correct what `why` names. See [failing compactions](../operate/disk-faults.md#failing-compactions).'),
         'scrub.failed': (
             'The scrub could not check a file for a reason other than damage, so this pass does not count as full. It is logged at '
             'most once a second.', 'Correct what `why` names.'),
@@ -199,7 +199,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
     },
     'Resources': {
         'disk.low': ('Free disk space is below `disk_reserve_mb`, or too few inodes are free. The node refuses writes with `NOSPACE`.',
-                     'Free some space. See [full disk](../operate/storage.md#full-disk).'),
+                     'Free some space. See [full disk](../operate/disk-faults.md#full-disk).'),
         'disk.enough': ('Free space and inodes are back at one and a half times their reserve. The node accepts writes again.', ''),
         'loop.stalled': (
             'An event-loop iteration took 100 ms or longer; requests and heartbeats waited. It is logged at most once a second.',

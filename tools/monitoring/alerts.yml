@@ -80,7 +80,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} or one of its peers runs on an old copy of its disk"
-          description: See Copies of a data directory in storage.md.
+          description: See Copies of a data directory in backups.md.
       - alert: QuorateDiskAlmostFull
         expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
         for: 5m

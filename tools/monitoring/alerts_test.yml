@@ -314,7 +314,7 @@ tests:
           - exp_labels: {job: quorate, instance: bad, alarm: origin_forked, severity: warning}
             exp_annotations:
               summary: bad or one of its peers runs on an old copy of its disk
-              description: See Copies of a data directory in storage.md.
+              description: See Copies of a data directory in backups.md.
   - interval: 1m
     input_series:
       - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="bad",setting="peer_authority"}', values: 300x40}
