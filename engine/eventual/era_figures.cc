@@ -4,6 +4,7 @@
 #include <map>
 #include "engine/eventual/era.h"
 #include "engine/eventual/figures.h"
+#include "engine/eventual/unproven_tip.h"
 
 namespace quorate {
 
@@ -42,6 +43,7 @@ std::vector<MemberProgress> Era::ProgressOfPeers() const {
 std::size_t Era::HoldersOf(const VersionVector& seen) const {
   // After a restore, a peer may hold other entries with the same sequence numbers.
   const auto holds_own_branch = [&](const Peer& peer) {
+    if (EndsAtUnprovenTip(peer.tips, peer.have, own_, logs_.at(own_))) return false;
     if (restored_origin_ == OriginId() || seen.Of(restored_origin_) == OriginSeq()) return true;
     return IsAdopted(restored_origin_)
                ? peer.have.Holds(republished_)

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/eventual/era.h"
+#include "engine/eventual/unproven_tip.h"
 
 namespace quorate {
 
@@ -214,7 +215,8 @@ void Era::ResolveHeld(EraContext& context) {
     if (Contains(context.voters, self_)) by_voters = held;
     for (const Peer& peer : peers_) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
-      const bool counts = peer.members <= context.members_epoch && !has_lost_own_entries_;
+      const bool counts = peer.members <= context.members_epoch && !has_lost_own_entries_ &&
+                          !EndsAtUnprovenTip(peer.tips, peer.have, own_, logs_.at(own_));
       held.push_back(counts ? peer.have.Of(own_) : OriginSeq());
       if (Contains(context.voters, peer.node)) by_voters.push_back(held.back());
     }
