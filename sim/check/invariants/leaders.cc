@@ -26,8 +26,11 @@ void LeaderCheck::OnSend(const ObservedStep& step, const GhostReplica& replica, 
   }
   const auto* frame = step.InputAs<FrameReceived>();
   if (frame == nullptr || frame->from != send.to) return;
-  const EntryId own = replica.written().last_entry();
+  // A repeated request can share its frame with the entries that the candidate has appended since it won.
+  EntryId own = replica.has_view ? replica.last_view.last : replica.written().last_entry();
   for (const PeerMessage& message : frame->messages) {
+    if (message.group == replica.group && std::holds_alternative<AppendRequest>(message.message))
+      own = replica.written().last_entry();
     const auto* request = std::get_if<VoteRequest>(&message.message);
     if (request == nullptr || message.group != replica.group) continue;
     if (request->campaign != reply->campaign || request->kind != reply->kind) continue;
