@@ -37,7 +37,10 @@ void Era::Start(EraContext& context) {
 void Era::Begin(EraContext& context, const VersionVector& merged) {
   if (!based_) {
     based_ = true;
-    at_boot_ = have_;
+    at_boot_ = {};
+    for (const OriginAt& at : have_.origins()) {  // as in the constructor
+      if (!AwaitsBranch(at.origin)) at_boot_.Raise(at.origin, at.seq);
+    }
     if (!context.verified) sure_by_ = context.now + context.options.clock.bound;
   }
   spoiled_ = false;
