@@ -311,9 +311,9 @@ bool Era::AcceptsStateOf(NodeId node, bool expects_tips,
     if (needs_proof) return relation == Forks::Relation::kSame;
     if (relation != Forks::Relation::kForked && !forks_.Has(node, origin))
       return !log.lacks() || tip.last.seq >= log.dropped().seq;
-    // A node with the newer branch will give it up, and needs a state to do so.
-    return !IsAdopted(origin) &&
-           (is_own(origin) || tip.is_adopted || tip.last.stamp < log.last().stamp);
+    // A peer with the newer branch may have to wait long for the restored node. That node itself would lose its own writes.
+    return !IsAdopted(origin) && !is_own(origin) &&
+           (tip.is_adopted || tip.last.stamp < log.last().stamp);
   });
 }
 
