@@ -49,8 +49,9 @@ void ForkRepair::OnTimer(const Logs& logs) {
       // A peer that is cut off cannot show the fork again, and the log must not be compacted meanwhile.
       for (const auto& one : era.forks().table()) {
         const auto [peer, origin] = one.first;
-        if (step.peers.SessionOf(peer) == LinkSession() && Contains(in.members, peer))
-          era.forks().Add(peer, origin, now);
+        const bool is_cut_off = step.peers.SessionOf(peer) == LinkSession() ||
+                                !step.peers.HeardSince(peer, now - ForkLasts(in.options) / 2);
+        if (is_cut_off && Contains(in.members, peer)) era.forks().Add(peer, origin, now);
       }
       era.forks().RemoveFoundBefore(now - ForkLasts(in.options));
     });
