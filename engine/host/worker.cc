@@ -55,6 +55,7 @@ struct Worker::Attempt {
   std::optional<BatchAttempt> batch = {};     // of an apply or a merge
   std::unique_ptr<StagedApply> staged = {};   // of an apply that has stopped before its write
   std::unique_ptr<StateMachine> opened = {};  // of a switch, unless it has failed
+  bool awaits_discard = false;                // it runs again once the damaged state is discarded
 };
 
 Worker::Worker(const Dependencies& uses)
@@ -69,7 +70,7 @@ Worker::Worker(const Dependencies& uses)
 
 std::optional<Input> Worker::Run(Work work) {
   Attempt attempt = std::visit([&](auto& piece) { return Try(piece); }, work);
-  if (!HasReadFailed()) {
+  if (!HasReadFailed() && !attempt.awaits_discard) {
     Finish(work, attempt);
     // A failure without damage, such as that of a write, leaves the stored data intact.
     if (attempt.answer && ReportsDataLoss(*attempt.answer, states_) && !store_.has_damage())
@@ -305,7 +306,7 @@ Worker::Attempt Worker::Try(const SwitchGeneration& to) {
     if (former->mode().era == era && !store_.Check(space, machine->Succeed(*former))) return {};
   }
   if (former != nullptr && !store_.Check(space, ConflictLog::Copy(store_, former->space(), space)))
-    return {};
+    return {.awaits_discard = store_.has_damage()};
   return {.opened = std::make_unique<StateMachine>(*std::move(machine))};
 }
 
