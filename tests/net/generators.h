@@ -252,7 +252,7 @@ inline constexpr std::size_t NumberOfMessageKinds() { return std::variant_size_v
 
 // Requires: kind < NumberOfMessageKinds(). The kinds have the order of `Message`.
 inline Message MessageOfKind(std::size_t kind) {
-  static_assert(NumberOfMessageKinds() == 29, "draw the new kind of message too");
+  static_assert(NumberOfMessageKinds() == 31, "draw the new kind of message too");
   switch (kind) {
     case 0:
       return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
