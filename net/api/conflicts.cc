@@ -15,6 +15,9 @@ std::uint64_t Conflicts::TimeOf(const ConflictWrite& write) const {
 }
 
 Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor) {
+  // It is sent to every member. A real one is a key and a version, in hex.
+  constexpr std::size_t kMaxCursorBytes = std::size_t{16} << 10;
+  if (cursor.size() > kMaxCursorBytes) return GenericError("invalid cursor: it is too long");
   const std::string text(cursor);
   ConflictQuery query;
   if (absl::EqualsIgnoreCase(text, "latest")) {
@@ -30,6 +33,8 @@ Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cur
                          const service::Result& result) -> Expected<Conflicts> {
     if (const std::optional<Error> error = ResultError(node, result)) return *error;
     Conflicts conflicts{std::get<ConflictReport>(result.body), result.clock};
+    if (conflicts.report.members.empty())
+      return GenericError("no member can list the conflicts now; try again");
     if (std::optional<std::string>& next = conflicts.report.next)
       next = absl::BytesToHexString(*next);
     return conflicts;

@@ -12,6 +12,7 @@ bool CarriesData(const Message& message) {
   if (const auto* gossip = std::get_if<EraGossip>(&message))
     return std::holds_alternative<EraEntries>(gossip->message);
   return std::holds_alternative<AppendRequest>(message) ||
+         std::holds_alternative<ConflictsReply>(message) ||
          std::holds_alternative<SnapshotChunk>(message) ||
          std::holds_alternative<Forward>(message) || std::holds_alternative<ForwardReply>(message);
 }

@@ -106,7 +106,8 @@ class AbsentMemberTest(unittest.TestCase):
 
         latest = json.loads(admin_api.get(self.cluster, 2, '/api/namespaces/carts/conflicts?from=latest').text)
         self.assertEqual((latest['conflicts'], [record['key'] for record in latest['records']]), (150, keys[-100:]))
-        self.assertRegex(two('NS.CONFLICTS', 'carts', 'nonsense'), '^ERR invalid cursor')
+        for cursor in 'nonsense', '00' * 100_000:
+            self.assertRegex(two('NS.CONFLICTS', 'carts', cursor), '^ERR invalid cursor')
         with self.cluster.api(2) as api:
             page = api.namespaces.Conflicts(namespace='carts')
             rest = api.namespaces.Conflicts(namespace='carts', cursor=page.next)
