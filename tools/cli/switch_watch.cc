@@ -255,7 +255,12 @@ int RequestSwitch(const Asking& asking, const std::string& name, const std::stri
   std::string outcome;
   if (reply.text == "STARTED") {
     Follower follower(asking, name, mode, std::nullopt);
-    const Outlook end = follower.Run(Clock::now() + kUnwatchedWait);
+    Outlook end;
+    try {
+      end = follower.Run(Clock::now() + kUnwatchedWait);
+    } catch (const Failure&) {
+      end.phase = "unknown";  // the switch has started, although no node can report on it
+    }
     if (end.phase == "steady" && end.given_up != "not") throw AbortedSwitch(name, end, follower);
     outcome = end.phase == "steady"
                   ? absl::StrCat(name, " is now ", end.mode)
