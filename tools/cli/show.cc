@@ -25,7 +25,11 @@ std::size_t WidthOf(const std::string& text) {
 }  // namespace
 
 std::string Printable(std::string_view text) {
-  const bool is_utf8 = IsUtf8(text);
+  // Terminals also obey the control characters U+0080 to U+009F.
+  const auto is_control = [](char lead, char next) {
+    return lead == '\xc2' && (next & 0xe0) == 0x80;
+  };
+  const bool is_utf8 = IsUtf8(text) && std::ranges::adjacent_find(text, is_control) == text.end();
   std::string out;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
