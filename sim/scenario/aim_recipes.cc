@@ -161,20 +161,46 @@ std::int64_t StartForkRepair(AimedRunDraft& run) {
   const std::int64_t apart_ns = run.Timeouts(3, 4);
   run.Do(PartitionAction{{side}}, apart_ns);
   run.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
+  if (run.dice.OneIn(4)) {
+    AimedRunDraft later = run;
+    later.now_ns += apart_ns - run.timeout_ns / 4;
+    run.dice.OneIn(2) ? DamageStore(later, run.subject, StorePart::kMap)
+                      : DamageStore(later, run.AnyVoter(), StorePart::kLog);
+  }
   run.is_in_any_group = true;
   return apart_ns + run.Timeouts(5);
 }
 
+// Isolated nodes overwrite rows and compact their logs, so no state can be replayed to another's position.
+void MakeStatesDiffer(AimedRunDraft& run) {
+  run.settings.SetBetween("cluster.options.snapshot_every", "6", "14");
+  run.settings.Set("cluster.options.log_keep", "0");
+  run.settings.SetBetween("workload.keys", "20", "40");
+  run.settings.SetBetween("workload.rate", "100/s", "150/s");
+  run.settings.Set("workload.skew", "0");
+  run.settings.Set("workload.ops.put", 300);
+  run.settings.Set("workload.timeout", run.timeout_ns / 5);
+  const std::int64_t for_ns = run.Timeouts(1, 2);
+  for (std::uint32_t node = 2; node <= run.voters; ++node)
+    run.Do(IsolateAction{NodeId(node)}, for_ns);
+  run.now_ns += for_ns - run.timeout_ns / 4;
+  // One state whose lost rows are all unchanged would be enough for a plain rebuild.
+  for (std::uint32_t i = 0; i < 2 * run.voters; ++i)
+    DamageStore(run, NodeId(1 + i % run.voters), StorePart::kMap);
+}
+
 // With a bad block in every state no snapshot can come, and with compacted logs the rows must be fetched.
 std::int64_t StartRebuild(AimedRunDraft& run) {
-  RunInEitherMode(run);
+  const bool must_merge = run.step == "rebuild.states_merged";
+  must_merge ? RunInMode(run, Mode::kEventual) : RunInEitherMode(run);
   if (!run.dice.OneIn(5)) run.settings.SetBetween("cluster.options.snapshot_every", "3", "12");
   run.settings.SetBetween("cluster.options.log_keep", "1", "10", "0.3");
   run.settings.SetBetween("workload.keys", "30", "200");
   run.settings.Set("workload.skew", R"({"one_of":[0,0,0.9]})");
   run.settings.SetBetween("workload.rate", "50/s", "90/s");
   if (IsFirstProtocol(run)) run.now_ns += run.Timeouts(1, 2);
-  MaybeMakeLag(run);
+  must_merge || (run.mode == Mode::kEventual && run.dice.OneIn(3)) ? MakeStatesDiffer(run)
+                                                                   : MaybeMakeLag(run);
   for (std::uint32_t node = 1; node <= run.voters; ++node) {
     for (std::size_t i = 1; i < 2 * run.scenario.namespaces.size(); ++i)
       DamageStore(run, NodeId(node), StorePart::kMap);

@@ -120,6 +120,7 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"rebuild.rows_requested", 2,
        Sending<RowsRequest>([](auto& it) { return !it.range.empty(); })},
       {"rebuild.peer_replied", 6, Sending<RowsReply>()},
+      {"rebuild.states_merged", 1, "repair.states_merged"},
       {"rebuild.installing", 2, IsInInstallPhase<InstallPhase::kFlushing>},
       {"rebuild.done", 2,
        Entering([](const Raft& it) { return it.state_fault() == StateFault::kNone; })},
