@@ -480,7 +480,12 @@ void Eras::OnSaying(NodeId id, GroupId group, const EraGossip& gossip) {
 }
 
 void Eras::OnStateAsked(NodeId id, GroupId group) {
-  const bool due = ever_spoiled_.contains(group) || ever_lacked_.contains(group) || HasLostMap(id);
+  // Branches of equal length show as different rows before the fork is detected.
+  const EraId* const era = Latest(group);
+  const bool is_forked =
+      era != nullptr && !AreOnOneBranch(*era, groups_.at(*era).members.back().Members());
+  const bool due =
+      ever_spoiled_.contains(group) || ever_lacked_.contains(group) || HasLostMap(id) || is_forked;
   verdicts_.Expect(Check::kMergeOfVector, due, [&] {
     return absl::StrCat(
         "n", id.value(), " g", group.value(),
