@@ -51,6 +51,7 @@ SUBJECTS = [
     (named(SINGLE, 'set_quota'), 'quotas'),
     (set(), 'locks'),  # lock clients have no weights
     (named(SINGLE, 'replace_member'), 'careless_operator replaced_eventual_members replaced_members'),
+    (READS, 'aimed'),  # its generator draws the other operations
     # Their subject is a fault below the state machine, where all writes are alike.
     (named(SINGLE, 'put'), 'clocks closed_connections crashes damaged_disks damaged_tails disks diverged_replicas far_follower_under_load '
                            'gray_disks hot_keys_with_a_member_down late_snapshots lost_maps maps membership over_budget partitions '

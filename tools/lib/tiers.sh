@@ -26,7 +26,7 @@ nodes-asan   the other tests of real nodes under ASan and UBSan
 nodes-tsan   the tests of real nodes that use most threads, under TSan
 mutants      mutants of the changed files, and a share of the others that changes with the code'
 
-soak_parts='simulations-soak  16,000 seeds of the scenario directories, and longer fuzzing
+soak_parts='simulations-soak  18,000 seeds of the scenario directories, and longer fuzzing
 package-soak      the package with profile-guided builds; the one-definition rule (needs root)
 operations-soak   a backup of ten million keys, and the etcd API at the size of a large Kubernetes cluster
 applications-soak each wrong example shrinks, and each right one passes 2,000 seeds
@@ -333,7 +333,7 @@ part_simulations_soak() {
   suite_steps 'longer fuzzing' build --suite fuzz-soak
   step 'build: simulator' build_targets build sim/quorate-sim
   first_seed=$(($(commit_seed) + 1000)) # after those of the gate
-  step 'simulation: smoke, 10,000 seeds' simulate smoke 10000 "$first_seed"
+  step 'simulation: smoke, 12,000 seeds' simulate smoke 12000 "$first_seed"
   step 'simulation: nightly, 1,000 seeds' simulate nightly 1000 "$first_seed"
   step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
   step 'simulation: outages, 4,000 seeds' simulate outages 4000 "$first_seed"
