@@ -5,7 +5,7 @@
 namespace quorate::sim::check_locks_test {
 namespace {
 
-class LockChecks : public testing::Test {
+class LockChecks : public ::testing::Test {
  protected:
   LockChecks() {
     state_.is_configured = true;
