@@ -74,6 +74,8 @@ absl::Status SegmentBackend::Open() {
   if (std::exchange(was_killed_, false)) {
     Mark(shared_, "segment.recovered_from_page_cache");
     // The checkers count what survived the kill as durable, so no crash interrupts this recovery.
+    // What a failed sync left in the page cache must be rewritten, which a damaged log does only at its first use.
+    if (had_failed_ && !log_->damage().ok()) CheckStatus(log_->Sync(), false);
     files_.Complete(files_.issued());
   }
   return absl::OkStatus();
@@ -191,6 +193,7 @@ void SegmentBackend::Crash(std::uint64_t keep) {
   });
   unsynced_.clear();
   was_killed_ = choice.Below(4) == 0;
+  had_failed_ = files_.main().has_failed();
   files_.Complete(first);
   if (keep > 0 && !was_killed_) files_.WriteBack();
   files_.Complete(crash_at);

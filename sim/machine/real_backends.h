@@ -87,6 +87,7 @@ class SegmentBackend final : public CheckedKv {
   const NodeId node_;
   // What crashes did since the last `Open`.
   bool was_killed_ = false;
+  bool had_failed_ = false;  // a write or sync, before that kill
   bool was_torn_ = false;
   bool was_rotating_ = false;
 };
