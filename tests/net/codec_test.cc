@@ -227,7 +227,7 @@ TEST(Codec, AVersionNoticeIsHarmlessToTheFirstRelease) {
 
 TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
   for (int tag = 0; tag < 256; ++tag) {
-    if ((tag >= 1 && tag <= 19) || (tag >= 60 && tag <= 68)) continue;
+    if ((tag >= 1 && tag <= 19) || (tag >= 60 && tag <= 70)) continue;
     const absl::Status status = StatusOf(std::string{'\0', static_cast<char>(tag), '\0'});
     EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
     EXPECT_NE(status.message().find("unknown kind " + std::to_string(tag)), std::string::npos);
@@ -255,7 +255,7 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4);
   ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6);
-  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 14);
+  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 15);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);
   // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not. A command's is

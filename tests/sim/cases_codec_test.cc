@@ -169,7 +169,7 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
        "010303"
        "020400"},
   };
-  ASSERT_EQ(stored.size(), kInputKinds);
+  ASSERT_EQ(stored.size(), kInputKinds + 1);  // DiskSpace has two forms
   for (const auto& [input, bytes] : stored) {
     ASSERT_EQ(absl::BytesToHexString(EncodeInput(input)), bytes) << NameOf(input);
     const absl::StatusOr<Input> back = DecodeInput(EncodeInput(input));

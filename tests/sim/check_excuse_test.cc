@@ -140,7 +140,7 @@ TEST(ExcusedRuns, CarryACertificateThatHolds) {
     EXPECT_EQ(result.verdict == Verdict::kExcused, result.certificate.has_value());
     if (!result.certificate) continue;
     ++excused;
-    EXPECT_EQ(result.excuse, Render(*result.certificate));
+    EXPECT_EQ(result.excuse, Render(*result.certificate) + " (known limit: lost-quorum)");
     EXPECT_GE(result.certificate->lost.size(), 2u);
     EXPECT_EQ(result.checked.at("EXCUSE-1"), 1u);
   }
