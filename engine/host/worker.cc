@@ -373,8 +373,12 @@ Worker::Attempt Worker::Try(const InstallChunk& install) { return {snapshots_.In
 
 Worker::Attempt Worker::Try(const CheckSnapshot& snapshot) { return {snapshots_.Check(snapshot)}; }
 
+// After a failed write, the store refuses all writes until a restart. That shows when the failed round deletes its state.
 Worker::Attempt Worker::Try(const RebuildStep& step) {
-  return {builder_.Run(step, states_.Machine(step.group))};
+  std::optional<RebuildStepDone> done = builder_.Run(step, states_.Machine(step.group));
+  if (done && !done->ok && std::holds_alternative<rebuild::Discard>(step.operation))
+    return {StopInput(StopReason::kStorageFailed)};
+  return {std::move(done)};
 }
 
 }  // namespace quorate::host

@@ -93,7 +93,7 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
       },
       [&](const rebuild::Verify&) { return Verify(); },
       [&](const rebuild::Discard&) -> Outcome {
-        map_.Drop(space).IgnoreError();  // the next boot deletes it otherwise
+        if (absl::Status dropped = map_.Drop(space); !dropped.ok()) return dropped;
         return Result();
       },
   };
@@ -103,7 +103,7 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
                             std::holds_alternative<rebuild::Discard>(step.operation);
   Outcome outcome = absl::AbortedError("another state is being built");
   if (is_stateless || space == space_) outcome = std::visit(operations, step.operation);
-  if (std::holds_alternative<rebuild::Discard>(step.operation)) return std::nullopt;
+  if (outcome.ok() && std::holds_alternative<rebuild::Discard>(step.operation)) return std::nullopt;
   RebuildStepDone done{.id = step.id,
                        .group = step.group,
                        .ok = outcome.ok(),
