@@ -227,7 +227,7 @@ TEST(Codec, AVersionNoticeIsHarmlessToTheFirstRelease) {
 
 TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
   for (int tag = 0; tag < 256; ++tag) {
-    if ((tag >= 1 && tag <= 19) || (tag >= 60 && tag <= 70)) continue;
+    if ((tag >= 1 && tag <= 19) || (tag >= 60 && tag <= 68) || tag == 75 || tag == 76) continue;
     const absl::Status status = StatusOf(std::string{'\0', static_cast<char>(tag), '\0'});
     EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
     EXPECT_NE(status.message().find("unknown kind " + std::to_string(tag)), std::string::npos);
