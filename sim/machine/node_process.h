@@ -20,7 +20,7 @@ namespace quorate::sim {
 class NodeProcess final : private WirePort {
  public:
   NodeProcess(Hardware& hardware, RecoveredNode node, MapStore map, const Options& options);
-  ~NodeProcess() { adapter_.Detach(); }
+  ~NodeProcess() override { adapter_.Detach(); }
 
   // These run a turn.
   void Start();
