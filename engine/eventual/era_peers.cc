@@ -553,8 +553,11 @@ void Era::Notify(EraContext& context, Peer& peer) {
   if (!Speaks()) return;
   if (context.now >= peer.notice_at) peer.tell = true;
   if (!peer.tell) return;
+  // Until the state has an adopted branch, the vector omits that log, even entries that this node has acknowledged.
+  const bool omits_entries =
+      std::ranges::any_of(adopted_, [&](OriginId origin) { return AwaitsBranch(origin); });
   // Who has forgotten what it had acted on answers no question.
-  const std::uint64_t round = context.only_wanted ? 0 : peer.asked_round;
+  const std::uint64_t round = context.only_wanted || omits_entries ? 0 : peer.asked_round;
   EraHave have{.have = durable(), .gap = peer.gap, .round = round};
   if (IsClosed()) have.fence = fence_;
   have.still = fence_ != Index() ? IsStill() : IsSettled() && durable() == have_;

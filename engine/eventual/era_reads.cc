@@ -53,6 +53,8 @@ void Era::StartRound(EraContext& context) {
   }
   if (round.reads.empty()) return;
   round.held = durable();
+  // That omits an adopted log until the state has it, even the entries before the fork.
+  for (const OriginId origin : adopted_) round.held.Raise(origin, logs_.at(origin).durable());
   ++rounds_;
   round_ = std::move(round);
   AskPeers(context);
