@@ -5,9 +5,11 @@ from unittest import mock
 
 import check
 
+BOUNDS = dict(NODES=3, TERMS=2, ENTRIES=1, UNSYNCED=0, OLD=255, NEW=255, CHANGE=1, JOINT=0)
+
 
 def verdict(**defines):
-    search = check.Search('discard', 'bug', dict(NODES=3, TERMS=2, ENTRIES=1, UNSYNCED=0, **defines), '')
+    search = check.Search('discard', 'bug', BOUNDS | defines, '')
     return check.judge(search, check.run_search(search))
 
 
