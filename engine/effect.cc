@@ -214,6 +214,12 @@ const char* NameOf(Refusal refusal) {
       return "over-quota";
     case Refusal::kRemoved:
       return "removed";
+    case Refusal::kNeedsQuorum:
+      return "needs-quorum";
+    case Refusal::kFallbackFull:
+      return "fallback-full";
+    case Refusal::kLatePending:
+      return "late-pending";
     case Refusal::kQuorumAtRisk:
       return "quorum-at-risk";
     case Refusal::kBehind:

@@ -229,6 +229,10 @@ enum class RequestKind : std::uint8_t {
   kSetQuota,     // `payload` is an encoded SetQuota
   kInspect,      // how does the namespace stand? `payload` empty
   kConflicts,    // `payload` is an encoded ConflictQuery, and the result a ConflictReport
+  // See engine/request/fallback.h. The first two have a batch of transactions that `SuitsFallback`.
+  kFallbackRead,
+  kFallbackWrite,
+  kStartFallback,  // the result is one byte, a FallbackObstacle
 };
 struct ClientRequest {
   RequestId id;  // given by the clients port, never twice in a boot, ascending

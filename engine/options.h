@@ -106,6 +106,8 @@ struct Options {
   // Entries that a leader keeps for a follower that lacks them. 0: derived from `log_keep`.
   std::uint64_t log_keep_lagging = 0;
   Duration rebalance_every = {};  // between two rounds of leadership transfers; 0: none
+  // Of the undecided fallback writes of all namespaces, in memory.
+  std::size_t max_fallback_bytes = std::size_t{64} << 20;
 
   // A `log_keep` below the default asks for short logs, whatever the followers lack.
   std::uint64_t KeptForLagging() const {

@@ -34,6 +34,9 @@ enum class Refusal : std::uint8_t {
   kOverQuota,  // of an eventual namespace: it may not grow so far (of a strong one the reply says so)
   kRemoved,    // this node was removed from the cluster
   kQuorumAtRisk,  // the membership change would leave no working majority
+  kNeedsQuorum,   // this node is in fallback, which serves only key reads, plain puts and deletes
+  kFallbackFull,  // this node holds `Options::max_fallback_bytes` of undecided fallback writes
+  kLatePending,   // late writes that the request must see are not decided yet
 };
 const char* NameOf(OutcomeKind kind);
 const char* NameOf(Refusal refusal);
@@ -51,6 +54,8 @@ struct Outcome {
   bool unverified = false;
   // Of the namespace, as far as this node has come. nullopt: it does not know (yet).
   std::optional<Standing> standing = {};
+  // Served without a quorum, from the state at `serial` under this node's undecided writes. A write is on this disk only.
+  bool by_fallback = false;
   friend bool operator==(const Outcome&, const Outcome&) = default;
 };
 

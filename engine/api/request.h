@@ -132,6 +132,7 @@ enum class Failure : std::uint8_t {
   kNeedsVersion4,    // not applied
   kRestoring,        // not applied: the namespace is reserved for a restore
   kRestoreEnded,     // not applied: the connection's restore does not hold the namespace
+  kNeedsVersion6,    // not applied
 };
 
 struct Replicas {

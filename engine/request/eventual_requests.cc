@@ -20,6 +20,9 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
       // An unreachable member may have accepted writes, so the lag has no bound.
       if (request.max_lag > Duration()) return Refusal::kWrongMode;
       return std::nullopt;
+    case RequestKind::kFallbackRead:
+    case RequestKind::kFallbackWrite:
+    case RequestKind::kStartFallback:
     case RequestKind::kOpenSession:
     case RequestKind::kCatalogue:
     case RequestKind::kSwitchMode:

@@ -64,6 +64,9 @@ bool WriteNumbers::Take(const ReplicaContext& context, PendingRequest& pending) 
       return TakeNonce(context, pending);
     case RequestKind::kRead:
     case RequestKind::kStaleRead:
+    case RequestKind::kFallbackRead:
+    case RequestKind::kFallbackWrite:
+    case RequestKind::kStartFallback:
       break;
   }
   UNREACHABLE("reads need no number");

@@ -119,6 +119,10 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
       return Error(ErrorCode::kTryAgain,
                    "UPGRADE: not applied: this command needs cluster version 4; finish "
                    "upgrading all members");
+    case service::Failure::kNeedsVersion6:
+      return Error(ErrorCode::kTryAgain,
+                   "UPGRADE: not applied: this command needs cluster version 6; finish "
+                   "upgrading all members");
     case service::Failure::kRestoring:
       return RestoringError();
     case service::Failure::kRestoreEnded:
@@ -441,6 +445,21 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
                    absl::StrCat(in, ": this node was removed from the cluster; use a member"));
     case Refusal::kQuorumAtRisk:
       return QuorumAtRiskError(node);
+    case Refusal::kNeedsQuorum:
+      return Error(ErrorCode::kClusterDown,
+                   absl::StrCat("NOQUORUM ", in,
+                                ": not applied: this node is in fallback, which serves only key "
+                                "reads, plain puts and deletes; try another node"));
+    case Refusal::kFallbackFull:
+      return Error(ErrorCode::kNoSpace,
+                   absl::StrCat(in,
+                                ": not applied: this node's memory for fallback writes is full; "
+                                "restore the quorum or try another node"));
+    case Refusal::kLatePending:
+      return Error(ErrorCode::kTryAgain,
+                   absl::StrCat("BEHIND ", in,
+                                ": not applied: late writes that the request must see are not "
+                                "decided yet; retry later"));
     case Refusal::kNone:
       break;
   }

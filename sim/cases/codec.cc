@@ -32,6 +32,9 @@ bool IsKnown(RequestKind kind) {
     case RequestKind::kWrite:
     case RequestKind::kRead:
     case RequestKind::kStaleRead:
+    case RequestKind::kFallbackRead:
+    case RequestKind::kFallbackWrite:
+    case RequestKind::kStartFallback:
     case RequestKind::kOpenSession:
     case RequestKind::kCatalogue:
     case RequestKind::kSwitchMode:

@@ -41,6 +41,12 @@ const char* NameOf(RequestKind kind) {
       return "read";
     case RequestKind::kStaleRead:
       return "stale read";
+    case RequestKind::kFallbackRead:
+      return "fallback read";
+    case RequestKind::kFallbackWrite:
+      return "fallback write";
+    case RequestKind::kStartFallback:
+      return "start fallback";
     case RequestKind::kOpenSession:
       return "open session";
     case RequestKind::kCatalogue:

@@ -144,7 +144,12 @@ QUORATE_FIELDS(Apply, group, generation, after, first, entries)
 QUORATE_FIELDS(QueryItem, request, query)
 QUORATE_FIELDS(RunQuery, id, group, after_applied, items, date_ms)
 QUORATE_FIELDS(Standing, mode, era, epoch)
-QUORATE_FIELDS(Outcome, kind, refusal, serial, result, token, unverified, standing)
+void Fields(auto& io, Is<Outcome> auto& x) {
+  auto& [kind, refusal, serial, result, token, unverified, standing, by_fallback] = x;
+  io(kind, refusal, serial, result, token);
+  io.Flags(unverified, by_fallback);
+  io(standing);
+}
 QUORATE_FIELDS(Reply, request, after, outcome)
 QUORATE_FIELDS(ReadLog, id, group, first, last, max_bytes)
 QUORATE_FIELDS(OpenSnapshot, id, group)

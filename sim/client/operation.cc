@@ -66,12 +66,15 @@ bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& 
     case Refusal::kOverQuota:
     case Refusal::kRemoved:
     case Refusal::kQuorumAtRisk:
+    case Refusal::kLatePending:
       return true;
     case Refusal::kWrongEpoch:
       return IsFinalRefusal(operation, outcome.refusal) ||
              (outcome.standing && outcome.standing->epoch > operation.epoch);
     case Refusal::kNone:
     case Refusal::kNoLeader:
+    case Refusal::kNeedsQuorum:
+    case Refusal::kFallbackFull:
     case Refusal::kTimeout:
     case Refusal::kBusy:
     case Refusal::kNoSpace:

@@ -37,6 +37,9 @@ constexpr std::pair<Refusal, const char*> kRefusalCodes[] = {
     {Refusal::kWrongEpoch, "WRONGEPOCH "},
     {Refusal::kSwitching, "TRYAGAIN SWITCHING "},
     {Refusal::kOverQuota, "OVERQUOTA "},
+    {Refusal::kNeedsQuorum, "CLUSTERDOWN NOQUORUM "},
+    {Refusal::kFallbackFull, "NOSPACE "},
+    {Refusal::kLatePending, "TRYAGAIN BEHIND "},
     {Refusal::kRemoved, "LEFT "}};
 
 const char* CodeIn(const auto& codes, auto reason) {
