@@ -63,6 +63,7 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
     case EntryKind::kExpire:
     case EntryKind::kRestartHistory:
     case EntryKind::kRetireOrigin:
+    case EntryKind::kLate:
     case EntryKind::kOpenSession:  // a delete needs one
       return true;
     case EntryKind::kSwitchMode:

@@ -11,6 +11,7 @@
 #include "engine/eventual/clock.h"
 #include "engine/eventual/collect.h"
 #include "engine/eventual/options.h"
+#include "engine/late/state.h"
 #include "engine/raft/message.h"
 #include "engine/rebuild_step.h"
 
@@ -123,6 +124,7 @@ struct Applied {
   Digest rows = {};                  // StateMachine::compared_digest, as of `upto`
   std::uint64_t next_expiry_ms = 0;  // the first that a row has; 0 = none has one
   bool has_history = false;
+  LateState late = {};
   friend bool operator==(const Applied&, const Applied&) = default;
 };
 struct QueryAnswer {
@@ -198,7 +200,8 @@ struct ChunkInstalled {
 struct FlushedGroup {
   GroupId group;
   Generation generation;
-  Index applied;  // durable in the map
+  Index applied;        // durable in the map
+  LateState late = {};  // durable too: as of `applied`, or of the batch after it
   friend bool operator==(const FlushedGroup&, const FlushedGroup&) = default;
 };
 struct MapFlushed {
@@ -215,6 +218,7 @@ struct GenerationSwitched {
   ModeState mode = {};
   Digest rows = {};
   std::uint64_t next_expiry_ms = 0;
+  LateState late = {};
   friend bool operator==(const GenerationSwitched&, const GenerationSwitched&) = default;
 };
 

@@ -31,6 +31,8 @@ engine_batches = {
     'kv/v1/execute.cc',
     'kv/v1/render.cc',
     'kv/v1/translate.cc',
+    'late/codec.cc',
+    'late/state.cc',
     'rows/evaluation.cc',
     'rows/field_codec.cc',
     'rows/overlay.cc',

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/eventual/origin_log.h"
+#include "engine/late/state.h"
 #include "engine/raft/types.h"
 
 namespace quorate {
@@ -172,6 +173,7 @@ struct RecoveredGroup {
   std::uint64_t next_expiry_ms = 0;      // the first of them; 0 = no row has one
   bool is_restored = false;         // every member was restored from a copy: later entries are lost
   Revision restored_revision = {};  // if so, as of `applied`
+  LateState late = {};              // as of `applied`
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
 

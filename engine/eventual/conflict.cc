@@ -1,6 +1,7 @@
 #include "engine/eventual/conflict.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 
@@ -23,16 +24,32 @@ void ReadOptionalBytes(FieldDecoder& fields, std::optional<std::string>& bytes) 
 
 }  // namespace
 
+const char* NameOf(LateReason reason) {
+  constexpr std::array kNames = {"conflict", "outranked", "maybe-deleted", "expired",
+                                 "eventual", "unordered", "displaced"};
+  static_assert(kNames.size() == static_cast<std::size_t>(LastOf(LateReason())) + 1);
+  return kNames[static_cast<std::size_t>(reason)];
+}
+
 std::string Conflict::Position() const { return TombstoneKey(loser.version, key); }
 
 void ConflictReport::Add(ConflictReport other, const ConflictQuery& query) {
   members.insert(members.end(), other.members.begin(), other.members.end());
   std::ranges::sort(members, {}, &Member::node);
   if (other.next && (!next || *other.next < *next)) next = std::move(other.next);
+  // A member that lags may still hold late records that were cleared.
+  if (late_cleared != other.late_cleared) {
+    std::erase_if(late_cleared < other.late_cleared ? records : other.records,
+                  [](const Conflict& record) { return record.late != LateReason::kNotLate; });
+  }
+  late_listed = std::max(late_listed, other.late_listed);
+  late_cleared = std::max(late_cleared, other.late_cleared);
   std::map<std::string, Conflict> merged;
   for (const std::vector<Conflict>* const page : {&records, &other.records}) {
     for (const Conflict& record : *page) {
       Conflict& known = merged.try_emplace(record.Position(), record).first->second;
+      if (record.late != LateReason::kNotLate) known = record;
+      if (known.late != LateReason::kNotLate) continue;
       if (known.winner.version < record.winner.version) known.winner = record.winner;
       if (!known.value) known.value = record.value;
     }
@@ -58,16 +75,14 @@ void ConflictReport::Truncate(const ConflictQuery& query) {
 }
 
 std::string Encode(const ConflictQuery& query) {
-  return (query.is_latest ? '\1' : '\0') + query.from;
+  return static_cast<char>((query.is_latest ? 1 : 0) | (query.is_late_only ? 2 : 0)) + query.from;
 }
 
 std::optional<ConflictQuery> DecodeConflictQuery(std::string_view bytes) {
-  FieldDecoder fields{Decoder(bytes)};
-  ConflictQuery query;
-  fields.Read(query.is_latest);
-  query.from = fields.in.Rest();
-  if (!fields.in.ok()) return std::nullopt;
-  return query;
+  Decoder in(bytes);
+  const std::uint8_t flags = in.U8();
+  if (!in.ok() || flags > 3) return std::nullopt;
+  return ConflictQuery{std::string(in.Rest()), (flags & 1) != 0, (flags & 2) != 0};
 }
 
 std::string Encode(const ConflictReport& report) {
@@ -83,6 +98,9 @@ std::string Encode(const ConflictReport& report) {
       out.U32(write->node.value());
     }
     WriteOptionalBytes(record.value, fields);
+    fields.Write(record.late);
+    fields.Write(record.winner.is_strong);
+    fields.Write(record.expiry_ms);
   }
   WriteOptionalBytes(report.next, fields);
   out.Varint(report.members.size());
@@ -93,6 +111,8 @@ std::string Encode(const ConflictReport& report) {
   }
   out.Varint(report.missing.size());
   for (const NodeId node : report.missing) out.U32(node.value());
+  out.Varint(report.late_listed);
+  out.Varint(report.late_cleared);
   return bytes;
 }
 
@@ -110,6 +130,9 @@ std::optional<ConflictReport> DecodeConflictReport(std::string_view bytes) {
       write->node = NodeId(in.U32());
     }
     ReadOptionalBytes(fields, record.value);
+    fields.Read(record.late);
+    fields.Read(record.winner.is_strong);
+    fields.Read(record.expiry_ms);
   }
   ReadOptionalBytes(fields, report.next);
   report.members.resize(in.CountOf(sizeof(NodeId)));
@@ -117,6 +140,8 @@ std::optional<ConflictReport> DecodeConflictReport(std::string_view bytes) {
     member = {NodeId(in.U32()), in.Varint(), in.Varint(), in.Varint()};
   report.missing.resize(in.CountOf(sizeof(NodeId)));
   for (NodeId& node : report.missing) node = NodeId(in.U32());
+  report.late_listed = in.Varint();
+  report.late_cleared = in.Varint();
   if (!in.done()) return std::nullopt;
   return report;
 }

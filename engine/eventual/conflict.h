@@ -16,10 +16,24 @@
 
 namespace quorate {
 
+// Why a record is in the late list (late/applier.h). Stored: do not renumber.
+enum class LateReason : std::uint8_t {
+  kNotLate,     // it is a conflict of an eventual era
+  kOutranked,   // by a write of its key
+  kBelowFloor,  // its key may have been deleted
+  kExpired,     // a refresh of a value that is gone
+  kEventual,    // it arrived in an eventual era
+  kUnordered,   // it is from another branch of its origin's log, or its era was not open
+  kDisplaced,   // a late write has replaced it without having seen it
+};
+constexpr LateReason LastOf(LateReason /*any*/) { return LateReason::kDisplaced; }
+const char* NameOf(LateReason reason);
+
 struct ConflictWrite {
   Version version;
   bool is_delete = false;
-  NodeId node = {};  // of its origin; only in a cluster's report, and 0 if it is not known
+  NodeId node = {};        // of its origin; only in a cluster's report, and 0 if it is not known
+  bool is_strong = false;  // a winner whose version has a log index, not a timestamp and an origin
   friend bool operator==(const ConflictWrite&, const ConflictWrite&) = default;
 };
 
@@ -28,6 +42,9 @@ struct Conflict {
   ConflictWrite loser;
   ConflictWrite winner;                   // no version: recorded by release 0.4.0 or earlier
   std::optional<std::string> value = {};  // the loser's, if it is kept
+  // In the late list, a put always has its value. Only kOutranked and kDisplaced have a winner.
+  LateReason late = LateReason::kNotLate;
+  std::uint64_t expiry_ms = 0;  // of a late record's value, in cluster time
   friend bool operator==(const Conflict&, const Conflict&) = default;
 
   std::string Position() const;
@@ -40,6 +57,7 @@ inline constexpr std::size_t kConflictPageBytes = std::size_t{256}
 struct ConflictQuery {
   std::string from = {};   // a position
   bool is_latest = false;  // the last page instead, without values
+  bool is_late_only = false;
 };
 
 // A page of one member's records, or of all members'.
@@ -54,6 +72,9 @@ struct ConflictReport {
   std::optional<std::string> next;
   std::vector<Member> members;  // that have replied
   std::vector<NodeId> missing;
+  // Of the late list, by the most recent member: the records that were ever added, and those that were cleared.
+  std::uint64_t late_listed = 0;
+  std::uint64_t late_cleared = 0;
 
   // Merges another member's page for the same query. The result is one page again.
   void Add(ConflictReport other, const ConflictQuery& query);

@@ -36,7 +36,8 @@ Applied AppliedAnswer(const StateMachine& machine, const BatchAttempt& batch,
           .mode = machine.mode(),
           .rows = machine.compared_digest(),
           .next_expiry_ms = machine.next_expiry_ms(),
-          .has_history = machine.history() != nullptr};
+          .has_history = machine.history() != nullptr,
+          .late = machine.meta().late};
 }
 
 // Whether the replica would stop for data loss. It ignores a failed switch to a state that it has discarded.
@@ -324,7 +325,8 @@ GenerationSwitched Worker::FinishSwitch(const MapSpace& space, StateMachine* ope
                               .applied = opened->applied(),
                               .mode = opened->mode(),
                               .rows = opened->compared_digest(),
-                              .next_expiry_ms = opened->next_expiry_ms()};
+                              .next_expiry_ms = opened->next_expiry_ms(),
+                              .late = opened->meta().late};
   state->Open(std::move(*opened));
   loads_.Forget(space.group);
   clients_.OnStateChanged(space.group);

@@ -161,6 +161,7 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kConfiguration:
       case EntryKind::kClusterVersion:
       case EntryKind::kRetireOrigin:
+      case EntryKind::kLate:
       case EntryKind::kRelease:  // of logs
         break;
       case EntryKind::kOpenSession:

@@ -33,6 +33,7 @@ bool IsKind(std::uint8_t kind) {
     case EntryKind::kClusterVersion:
     case EntryKind::kRestartHistory:
     case EntryKind::kRetireOrigin:
+    case EntryKind::kLate:
       return true;
   }
   return false;

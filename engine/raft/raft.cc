@@ -52,6 +52,7 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
       applied_(AppliedAtBoot(recovered)),
       applying_(applied_.index),
       mode_(recovered.mode),
+      late_(recovered.late),
       acted_(recovered.acted),
       maybe_end_(recovered.group == kSystemGroup ? Index() : recovered.last),
       maybe_switch_(recovered.last),

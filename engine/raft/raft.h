@@ -281,6 +281,8 @@ class Raft {
   EntryId applied_entry() const { return applied_; }
   // Of the namespace, as of `applied`.
   const ModeState& mode() const { return mode_; }
+  // As of `applied`. While a snapshot replaces the state, `mode` is already the snapshot's.
+  const LateState& late() const { return late_; }
   // What this node had acted on before it was restarted is not applied again yet: it answers no client and takes no write.
   // A discarded state counts as not applied.
   bool replays() const { return applied_.index < acted_ || state_fault_ != StateFault::kNone; }
@@ -438,6 +440,7 @@ class Raft {
   Index applying_;  // the last index handed out to be applied; = applied if none is out
 
   ModeState mode_;
+  LateState late_;
   Index acted_;  // known to be committed when the node was started
   PersistSeq acts_since_;
   // No entry behind it ended an eventual era. After a start nobody knows more than where the log ended.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/full_disk.h"
+#include "engine/late/entry.h"
 #include "engine/raft/raft.h"
 #include "engine/raft/retention.h"
 
@@ -45,6 +46,8 @@ ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payloa
   if (leader == nullptr) return refuse(ProposeResult::kNotLeader);
   if (leader->proposed.contains(proposer))
     return ProposeResult::kAppended;  // sent again, on its way
+  if (kind == EntryKind::kLate)
+    payload = WithMembers(std::move(payload), configuration().Members());
   Entry entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)};
   const bool is_full = context.space != Space::kEnough || QuorumLacksSpace(context);
   if (is_full && !IsAllowedOnFullDisk(group_, entry)) return refuse(ProposeResult::kNoSpace);
@@ -489,6 +492,9 @@ void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
   const std::uint64_t to_checkpoint =
       kDigestCheckpointEvery - applied_.index.value() % kDigestCheckpointEvery;
   if (entries.size() > to_checkpoint) entries.resize(to_checkpoint);
+  // Late writes are small for the work that they cause, so a batch has only one such entry.
+  const auto late_entry = std::ranges::find(entries, EntryKind::kLate, &Entry::kind);
+  if (late_entry != entries.end()) entries.erase(late_entry + 1, entries.end());
   HoldBack(context, first, entries);
   if (entries.empty()) return;
   applying_ = applied_.index + Count(entries.size());
@@ -541,6 +547,7 @@ void Raft::OnApplied(StepContext& context, const Applied& applied) {
   INVARIANT(log_.TermAt(applying_) == applied.upto.term);
   const bool replayed = replays();
   applied_ = applied.upto;
+  late_ = applied.late;
   const ModeState before = std::exchange(mode_, applied.mode);
   if (mode_.era != before.era) maybe_end_ = std::max(maybe_end_, applied_.index);
   const bool caught_up = replayed && !replays();

@@ -497,6 +497,7 @@ void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& 
   }
   applied_ = switched.applied;
   applying_ = applied_.index;
+  late_ = switched.late;
   compacting_ = false;
   // Only now: until the switch, the host answers queries from the old state.
   SOMETIMES(state_fault_ == StateFault::kLost, "state.rebuilt_after_loss");

@@ -38,6 +38,8 @@ const char* NameOf(EntryKind kind) {
       return "set-quota";
     case EntryKind::kStrip:
       return "strip";
+    case EntryKind::kLate:
+      return "late";
     case EntryKind::kRelease:
       return "release";
     case EntryKind::kSizedCommand:

@@ -38,13 +38,14 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
   kRestartHistory = 13,  // later entries may have been lost (rows/history_state.h)
   kRetireOrigin = 14,    // of the system group: gives a node a new origin
   kStrip = 15,           // of an eventual namespace: an encoded Strip
+  kLate = 16,            // an encoded LateEntry
 };
 constexpr bool IsCommand(EntryKind kind) {
   return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;
 }
 // The cluster version that a node must support to read an entry of this kind.
 constexpr ClusterVersion VersionOf(EntryKind kind) {
-  if (kind == EntryKind::kStrip) return kClusterVersion6;
+  if (kind == EntryKind::kStrip || kind == EntryKind::kLate) return kClusterVersion6;
   if (kind == EntryKind::kRetireOrigin) return kClusterVersion4;
   if (kind == EntryKind::kRestartHistory) return kClusterVersion3;
   return kind <= EntryKind::kRelease ? kClusterVersion1 : kClusterVersion2;

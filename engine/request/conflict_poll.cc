@@ -97,6 +97,7 @@ void ConflictPoll::Finish(ReplicaContext& context, RequestId request) {
   const auto& origins = context.catalogue.origins();
   for (Conflict& record : report.records) {
     for (ConflictWrite* const write : {&record.loser, &record.winner}) {
+      if (write->is_strong) continue;
       const auto origin = origins.find(OriginId(write->version.origin));
       write->node = origin == origins.end() ? NodeId() : origin->second.node;
     }

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
 #include "engine/eventual/vector.h"
+#include "engine/late/state.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/types.h"
 #include "engine/rows/history_state.h"
@@ -43,6 +44,7 @@ struct KvMeta {
   QuotaState quota;
   std::optional<history::State> history = {};
   EraCleanup cleanup = {};
+  LateState late = {};
   friend bool operator==(const KvMeta&, const KvMeta&) = default;
 };
 
@@ -50,6 +52,7 @@ inline constexpr std::uint8_t kMetaFormat = 5;
 inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
 inline constexpr std::uint8_t kMetaFormatWithSpans = 7;
 inline constexpr std::uint8_t kMetaHasCleanup = 16;  // added to any of them
+inline constexpr std::uint8_t kMetaHasLate = 32;     // likewise
 
 inline std::uint8_t MetaFormatOf(const KvMeta& meta) {
   if (!meta.history) return kMetaFormat;
@@ -60,8 +63,9 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   std::string out;
   out.reserve(meta.history ? 224 : 98);
   Encoder encoder(out);
-  encoder.U8(
-      static_cast<std::uint8_t>(MetaFormatOf(meta) | (meta.cleanup.empty() ? 0 : kMetaHasCleanup)));
+  encoder.U8(static_cast<std::uint8_t>(MetaFormatOf(meta) |
+                                       (meta.cleanup.empty() ? 0 : kMetaHasCleanup) |
+                                       (meta.late.empty() ? 0 : kMetaHasLate)));
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -79,13 +83,14 @@ inline std::string EncodeMeta(const KvMeta& meta) {
     encoder.U64(meta.cleanup.horizon);
     encoder.Bytes(meta.cleanup.stripped);
   }
+  if (!meta.late.empty()) Encode(meta.late, encoder);
   return out;
 }
 
 inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   Decoder decoder(bytes);
   const std::uint8_t first = decoder.U8();
-  const auto format = static_cast<std::uint8_t>(first & ~kMetaHasCleanup);
+  const auto format = static_cast<std::uint8_t>(first & ~(kMetaHasCleanup | kMetaHasLate));
   meta.applied.index = Index(decoder.U64());
   meta.applied.term = Term(decoder.U64());
   meta.revision = Revision(decoder.U64());
@@ -102,9 +107,14 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   if (format != kMetaFormat)
     meta.history = history::DecodeState(decoder, format == kMetaFormatWithSpans);
   meta.cleanup = {};
-  if (first != format) {
+  if ((first & kMetaHasCleanup) != 0) {
     meta.cleanup = {decoder.U64(), std::string(decoder.Bytes())};
     if (meta.cleanup.empty()) decoder.Fail();
+  }
+  meta.late = {};
+  if ((first & kMetaHasLate) != 0) {
+    meta.late = DecodeLateState(decoder);
+    if (meta.late.empty()) decoder.Fail();
   }
   return decoder.done() && format == MetaFormatOf(meta);
 }

@@ -114,7 +114,7 @@ void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdi
 void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
-void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kStrip); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kLate); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void Put(WireEncoder& out, DropReason reason) {

@@ -171,7 +171,7 @@ class Writer {
       EncodeLogStart(x, out_);
     } else if constexpr (std::same_as<T, Digest>) {
       out_.U64(x.value);
-    } else if constexpr (std::same_as<T, VersionVector>) {
+    } else if constexpr (std::same_as<T, VersionVector> || std::same_as<T, LateState>) {
       Encode(x, out_);
     } else if constexpr (std::same_as<T, PeerMessage>) {
       std::string message;
@@ -256,6 +256,8 @@ class Reader {
       x.value = in_.U64();
     } else if constexpr (std::same_as<T, VersionVector>) {
       x = DecodeVector(in_);
+    } else if constexpr (std::same_as<T, LateState>) {
+      x = DecodeLateState(in_);
     } else if constexpr (std::same_as<T, PeerMessage>) {
       absl::StatusOr<PeerMessage> message = DecodePeerMessage(in_.Bytes());
       if (!message.ok()) return in_.Fail();

@@ -5,6 +5,7 @@
 //   compile, and a list with a kind that has no tag is not Sound.
 // Included by codec.cc only. Stored: never renumber a tag, add fields at the end.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <concepts>
 #include <cstdint>
@@ -65,21 +66,48 @@ QUORATE_FIELDS(WasteFound, group, era, upto, end, ok)
 QUORATE_FIELDS(Merged, group, era, origin, upto, ok, generation, rows, next_expiry_ms)
 QUORATE_FIELDS(ModeState, mode, era, epoch, phase, change, fence, cut, given_up, blocked_by)
 QUORATE_FIELDS(ApplyResult, index, took_effect, reply)
+// At the end of a value. Returns whether it is there.
+bool LateIfAny(auto& io, auto& late) {
+  if (!io.HasMore(!late.empty())) return false;
+  io(late);
+  io.Require(!late.empty());
+  return true;
+}
+bool HasAnyLate(const auto& groups) {
+  return std::ranges::any_of(groups, [](const auto& group) { return !group.late.empty(); });
+}
+bool LateOfEachIfAny(auto& io, auto& groups) {
+  if (!io.HasMore(HasAnyLate(groups))) return false;
+  for (auto& group : groups) io(group.late);
+  io.Require(HasAnyLate(groups));
+  return true;
+}
 void Fields(auto& io, Is<Applied> auto& x) {
-  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history] = x;
+  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history, late] = x;
   io(group, generation, upto, results, ok, mode, rows, next_expiry_ms);
-  if (!io.HasMore(has_history)) return;
+  if (!io.HasMore(has_history || !late.empty())) return;
   io(has_history);
-  io.Require(has_history);
+  if (!LateIfAny(io, late)) io.Require(has_history);
 }
 QUORATE_FIELDS(QueryAnswer, request, reply)
 QUORATE_FIELDS(Answered, id, group, at, answers, ok, merged)
 QUORATE_FIELDS(SnapshotOpened, id, group, entry, generation, ok, mode, merged)
 QUORATE_FIELDS(ChunkRead, id, group, number, rows, last, ok)
 QUORATE_FIELDS(ChunkInstalled, id, group, number, ok)
-QUORATE_FIELDS(FlushedGroup, group, generation, applied)
-QUORATE_FIELDS(MapFlushed, id, groups, ok)
-QUORATE_FIELDS(GenerationSwitched, group, generation, applied, ok, mode, rows, next_expiry_ms)
+void Fields(auto& io, Is<FlushedGroup> auto& x) {
+  auto& [group, generation, applied, late] = x;
+  io(group, generation, applied);
+}
+void Fields(auto& io, Is<MapFlushed> auto& x) {
+  auto& [id, groups, ok] = x;
+  io(id, groups, ok);
+  LateOfEachIfAny(io, groups);
+}
+void Fields(auto& io, Is<GenerationSwitched> auto& x) {
+  auto& [group, generation, applied, ok, mode, rows, next_expiry_ms, late] = x;
+  io(group, generation, applied, ok, mode, rows, next_expiry_ms);
+  LateIfAny(io, late);
+}
 QUORATE_FIELDS(ClientRequest, id, group, kind, session, seq, payload, timeout, copies, read_level,
                token, require_mode, min_epoch, max_lag)
 QUORATE_FIELDS(ClientRequests, requests)
@@ -97,7 +125,7 @@ void Fields(auto& io, Is<RecoveredOrigin> auto& x) {
 }
 void Fields(auto& io, Is<RecoveredGroup> auto& x) {
   auto& [group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
-         next_expiry_ms, is_restored, restored_revision] = x;
+         next_expiry_ms, is_restored, restored_revision, late] = x;
   REQUIRE(!is_restored);  // no scenario restores the data directories
   io(group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
      next_expiry_ms);
@@ -108,16 +136,17 @@ void Fields(auto& io, Is<Recovered> auto& x) {
   auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed,
          has_unreadable_entries] = x;
   io(identity, last_boot, groups);
-  const bool has_sizes = !sizes.empty() || is_removed || has_unreadable_entries;
+  const bool has_last = has_unreadable_entries || HasAnyLate(groups);
+  const bool has_sizes = !sizes.empty() || is_removed || has_last;
   if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))
     io(time_floor_ms, expired_before_ms);
   if (!io.HasMore(has_sizes)) return;
   io(sizes);
-  if (!io.HasMore(is_removed || has_unreadable_entries)) return io.Require(!sizes.empty());
+  if (!io.HasMore(is_removed || has_last)) return io.Require(!sizes.empty());
   io(is_removed);
-  if (!io.HasMore(has_unreadable_entries)) return io.Require(is_removed);
+  if (!io.HasMore(has_last)) return io.Require(is_removed);
   io(has_unreadable_entries);
-  io.Require(has_unreadable_entries);
+  if (!LateOfEachIfAny(io, groups)) io.Require(has_unreadable_entries);
 }
 
 // Records.

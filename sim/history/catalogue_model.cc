@@ -52,6 +52,7 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kSizedCommand:
     case EntryKind::kRestartHistory:
     case EntryKind::kRetireOrigin:
+    case EntryKind::kLate:
       break;
     case EntryKind::kClusterVersion:
       version_ = std::max(version_, DecodeClusterVersion(entry.payload.bytes()).value_or(version_));

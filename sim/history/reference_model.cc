@@ -59,6 +59,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kConfiguration:
     case EntryKind::kClusterVersion:
     case EntryKind::kRetireOrigin:
+    case EntryKind::kLate:
     case EntryKind::kRelease:
       break;
     case EntryKind::kStrip: {

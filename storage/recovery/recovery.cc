@@ -88,6 +88,7 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   }
   group.applied = applied;
   group.mode = machine->mode();
+  group.late = machine->meta().late;
   group.rows = machine->compared_digest();
   group.next_expiry_ms = machine->next_expiry_ms();
   expired_before_ms = std::max(expired_before_ms, machine->expired_before());

@@ -39,6 +39,8 @@ REPLICA_PARTS = {
     'balance': ['leader_balancer'],
 }
 REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem in stems}
+# The stems of the files in engine/late/ that belong to the core: the replicated state.
+LATE_CORE = {'applier', 'codec', 'entry', 'state', 'table'}
 # The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
 ENGINE_LAYERS = [
     {'base'},
@@ -151,6 +153,8 @@ def engine_part(path):
     first, *rest = path.split('/')[1:]
     if first == 'replica':
         return REPLICA_PART_OF.get(rest[0].split('.')[0], f'replica/{rest[0]}')
+    if first == 'late' and rest[0].split('.')[0] in LATE_CORE:
+        return 'core'
     if rest:
         return 'core' if first in ENGINE_CORE or rest == ['message.h'] else first
     stem = first.split('.')[0]

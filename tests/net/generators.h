@@ -99,7 +99,7 @@ inline SwitchStep AnySwitchStep() {
 }
 
 inline Entry AnyEntry() {
-  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kStrip);
+  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kLate);
   if (kind == EntryKind::kStrip)
     return {Any<Term>(), kind, Payload(Encode(Strip{3, "12345678key"}))};
   if (kind == EntryKind::kClusterVersion)

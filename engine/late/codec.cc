@@ -1,0 +1,162 @@
+// The encodings of late/state.h and late/entry.h. Each type lists its fields once, for both directions.
+#include <algorithm>
+#include <concepts>
+#include <functional>
+#include <limits>
+#include <type_traits>
+#include <utility>
+
+#include "engine/late/entry.h"
+
+namespace quorate {
+namespace {
+
+template <class Value>
+void LateFields(auto& io, Value& x) {
+  using T = std::remove_const_t<Value>;
+  if constexpr (std::same_as<T, Version>) {
+    io(x.era, x.ord, x.origin);
+  } else if constexpr (std::same_as<T, RowRank>) {
+    io(x.version, x.refreshed);
+  } else if constexpr (std::same_as<T, OriginPlace>) {
+    io(x.seq, x.stamp, x.chain.value);
+  } else if constexpr (std::same_as<T, OriginEntry>) {
+    io(x.stamp, x.payload);
+  } else if constexpr (std::same_as<T, LateCursor>) {
+    io(x.origin, x.place);
+  } else if constexpr (std::same_as<T, LateEra>) {
+    io(x.era, x.since, x.debtors, x.cursors);
+  } else if constexpr (std::same_as<T, FallbackPolicy>) {
+    io(x.is_allowed, x.after_ms);
+  } else if constexpr (std::same_as<T, LateRows>) {
+    io(x.count, x.bytes, x.digest);
+  } else if constexpr (std::same_as<T, MarkerSet>) {
+    io(x.rows, x.highest);
+  } else if constexpr (std::same_as<T, LateState>) {
+    io(x.eras, x.fallback, x.fallback_change, x.floor, x.marker_set, x.markers, x.old_markers,
+       x.list, x.applied, x.listed, x.lost);
+  } else if constexpr (std::same_as<T, LateWrites>) {
+    io(x.kind, x.era, x.origin, x.before, x.entries);
+  } else if constexpr (std::same_as<T, SettleDebt>) {
+    io(x.era, x.node, x.since);
+  } else if constexpr (std::same_as<T, CancelDebts>) {
+    io(x.node);
+  } else if constexpr (std::same_as<T, SetFallback>) {
+    io(x.policy, x.follows, x.members);
+  } else if constexpr (std::same_as<T, ClearLateList>) {
+    io(x.listed);
+  } else {
+    io(x.status, x.now, x.cleared);
+  }
+}
+
+struct LateWriter {
+  Encoder& out;
+
+  void operator()(const auto&... fields) { (Write(fields), ...); }
+  void Write(const Payload& payload) { out.Bytes(payload.bytes()); }
+  template <class T>
+  void Write(const T& x) {
+    if constexpr (std::is_scalar_v<T>) {
+      out.Varint(static_cast<std::uint64_t>(x));
+    } else if constexpr (requires { typename T::rep; }) {
+      out.Varint(x.value());
+    } else if constexpr (requires { typename T::value_type; }) {
+      out.Varint(x.size());
+      for (const auto& item : x) Write(item);
+    } else {
+      LateFields(*this, x);
+    }
+  }
+};
+
+struct LateReader {
+  Decoder& in;
+
+  void operator()(auto&... fields) { (Read(fields), ...); }
+  template <class T>
+  T UpTo(T max) {
+    const std::uint64_t number = in.Varint();
+    if (number <= static_cast<std::uint64_t>(max)) return static_cast<T>(number);
+    in.Fail();
+    return T();
+  }
+  void Read(Payload& payload) { payload = Payload(std::string(in.Bytes())); }
+  void Read(LateWrites::Kind& kind) { kind = UpTo(LateWrites::Kind::kListOnly); }
+  void Read(LateStatus& status) { status = UpTo(LateStatus::kForked); }
+  template <class T>
+  void Read(T& x) {
+    if constexpr (std::is_integral_v<T>) {
+      x = UpTo(std::numeric_limits<T>::max());
+    } else if constexpr (requires { typename T::rep; }) {
+      x = T(UpTo(std::numeric_limits<typename T::rep>::max()));
+    } else if constexpr (requires { typename T::value_type; }) {
+      for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left) Read(x.emplace_back());
+    } else {
+      LateFields(*this, x);
+    }
+    if constexpr (std::same_as<T, NodeSet>) {
+      if (std::adjacent_find(x.begin(), x.end(), std::greater_equal()) != x.end()) in.Fail();
+    }
+  }
+};
+
+}  // namespace
+
+void Encode(const LateState& state, Encoder& out) { LateWriter{out}.Write(state); }
+
+LateState DecodeLateState(Decoder& in) {
+  LateState state;
+  LateReader{in}.Read(state);
+  if (state.fallback.is_allowed && state.eras.empty()) in.Fail();
+  return state;
+}
+
+std::size_t CountWrites(const OriginEntry& entry) {
+  return Decoder(entry.payload.bytes()).Varint();
+}
+
+std::string EncodeLateEntry(const LateEntry& entry) {
+  std::string bytes;
+  Encoder out(bytes);
+  out.U8(static_cast<std::uint8_t>(entry.index()));
+  std::visit(LateWriter{out}, entry);
+  return bytes;
+}
+
+std::optional<LateEntry> DecodeLateEntry(std::string_view bytes) {
+  Decoder in(bytes);
+  const std::uint8_t tag = in.U8();
+  for (LateEntry entry : std::initializer_list<LateEntry>{LateWrites(), SettleDebt(), CancelDebts(),
+                                                          SetFallback(), ClearLateList()}) {
+    if (entry.index() != tag) continue;
+    std::visit(LateReader{in}, entry);
+    if (in.done()) return entry;
+  }
+  return std::nullopt;
+}
+
+std::string Encode(const LateReply& reply) {
+  std::string bytes;
+  Encoder out(bytes);
+  LateWriter{out}.Write(reply);
+  return bytes;
+}
+
+std::optional<LateReply> DecodeLateReply(std::string_view bytes) {
+  Decoder in(bytes);
+  LateReply reply;
+  LateReader{in}.Read(reply);
+  if (!in.done()) return std::nullopt;
+  return reply;
+}
+
+Payload WithMembers(Payload entry, const NodeSet& members) {
+  if (Decoder(entry.bytes()).U8() != LateEntry(SetFallback()).index()) return entry;
+  std::optional<LateEntry> decoded = DecodeLateEntry(entry.bytes());
+  if (!decoded) return entry;
+  std::get<SetFallback>(*decoded).members = members;
+  return Payload(EncodeLateEntry(*decoded));
+}
+
+}  // namespace quorate

@@ -1,0 +1,95 @@
+// engine/late/entry.h — the payloads of EntryKind::kLate, and the ranks of late writes.
+//
+// Model: any entry may be repeated, delayed or lost. Its result is an encoded `LateReply`. late/applier.h states the rule.
+//   A *fallback write* is an `EventualWrite` in an origin log of a strong era, whose `replaced` is its `FallbackBase`.
+// Stored and sent: do not change the layouts; needs cluster version 6. Errors: nullopt for malformed bytes.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "engine/late/state.h"
+
+namespace quorate {
+
+// It sorts after the versions of all entries up to `applied`, and before those of later ones.
+inline Version FallbackBase(std::uint32_t era, Index applied) {
+  return {.era = era, .ord = applied.value(), .origin = 0xffff};
+}
+
+// Consecutive entries of one origin's log, including its promises.
+struct LateWrites {
+  // A proposer adds no entry once it has reached one of these, so that applying them is quick.
+  static constexpr std::size_t kMaxWrites = 512;
+  static constexpr std::size_t kMaxBytes = std::size_t{256} << 10;
+
+  enum class Kind : std::uint8_t {
+    kNext,      // those beyond the cursor are decided, if the era is open and there is no gap
+    kAfterGap,  // the same, but the entries from the cursor up to `before` are given up as unreadable
+    kListOnly,  // of another branch, or of an era that is not open: all are listed, and no cursor moves
+  };
+  std::uint32_t era = 0;
+  OriginId origin;
+  OriginPlace before;  // the first entry
+  std::vector<OriginEntry> entries;
+  Kind kind = Kind::kNext;
+};
+// In constant time.
+std::size_t CountWrites(const OriginEntry& entry);
+
+// The node has drained the era, and writes no more in it.
+struct SettleDebt {
+  std::uint32_t era = 0;
+  NodeId node;
+  Index since;  // `LateEra::since`, so that a delayed copy does not settle a later debt
+};
+
+// Of a node that is no longer a member.
+struct CancelDebts {
+  NodeId node;
+};
+
+// Denying fallback gives each member a debt in the current era. Allowing it again replaces these debts.
+struct SetFallback {
+  FallbackPolicy policy;
+  std::uint64_t follows = 0;  // `LateState::fallback_change`
+  NodeSet members = {};       // set by the leader as it appends the entry (`WithMembers`)
+};
+
+// Empties the list, unless it has grown since the operator read it.
+struct ClearLateList {
+  std::uint64_t listed = 0;  // `LateState::listed` at that time
+};
+
+using LateEntry = std::variant<LateWrites, SettleDebt, CancelDebts, SetFallback, ClearLateList>;
+
+// With any but kDone, the entry has changed nothing.
+enum class LateStatus : std::uint8_t {
+  kDone,  // by this entry, or by a copy of it
+  kMalformed,
+  kChanged,     // `follows`, `listed` or `since` is not the current one
+  kNotStrong,   // these three refuse to allow fallback
+  kHasHistory,  //
+  kFull,        // `LateState::is_full`
+  kNotOpen,     // these three refuse `LateWrites`
+  kGap,         // `before` is beyond the cursor
+  kForked,      // the chain at the cursor differs, or a timestamp before it is later than its own
+};
+struct LateReply {
+  LateStatus status = LateStatus::kDone;
+  LateState now;
+  std::uint64_t cleared = 0;  // records, by this entry
+};
+
+std::string EncodeLateEntry(const LateEntry& entry);
+std::optional<LateEntry> DecodeLateEntry(std::string_view bytes);
+std::string Encode(const LateReply& reply);
+std::optional<LateReply> DecodeLateReply(std::string_view bytes);
+// Sets the members of an encoded `SetFallback`. Any other payload stays as it is.
+Payload WithMembers(Payload entry, const NodeSet& members);
+
+}  // namespace quorate

@@ -1,0 +1,95 @@
+// engine/late/state.h — what a namespace's replicated state knows about late writes.
+//
+// Model: a *late write* was acknowledged outside the Raft log and outside the cut of its era: by a member that a switch left
+//   out, or by a node in fallback. An era is *open* while its late writes are accepted: while a member has a *debt* in it, or
+//   while it is the current one and allows fallback. A *cursor* is the last decided entry of one origin's log.
+// Invariants: eras and origins ascend. An era that is not open is forgotten, except the current one, in which fallback may be
+//   allowed again. Fallback is allowed only in a strong era, which then has no debt. No era is open while there is a history.
+// Stored: part of the meta row; needs cluster version 6.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "engine/eventual/origin_log.h"
+#include "engine/raft/configuration.h"
+
+namespace quorate {
+
+struct LateCursor {
+  OriginId origin;
+  OriginPlace place;  // at a cut, the timestamp and the chain may be unknown: 0
+  friend bool operator==(const LateCursor&, const LateCursor&) = default;
+};
+
+struct LateEra {
+  std::uint32_t era = 0;
+  Index since = {};  // of the entry that created the debts
+  NodeSet debtors = {};
+  std::vector<LateCursor> cursors = {};
+  friend bool operator==(const LateEra&, const LateEra&) = default;
+
+  OriginPlace CursorOf(OriginId origin) const;  // {} if it has none
+  void SetCursor(OriginId origin, const OriginPlace& place);
+};
+
+struct FallbackPolicy {
+  bool is_allowed = false;
+  std::uint64_t after_ms = 0;  // without a quorum, until a node starts by itself; 0: never
+  friend bool operator==(const FallbackPolicy&, const FallbackPolicy&) = default;
+};
+
+// Rows of Table::kLate that are deleted together.
+struct LateRows {
+  std::uint64_t count = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t digest = 0;  // a sum, modulo 2^64
+  friend bool operator==(const LateRows&, const LateRows&) = default;
+};
+
+struct MarkerSet {
+  LateRows rows;
+  RowRank highest;
+  friend bool operator==(const MarkerSet&, const MarkerSet&) = default;
+};
+
+struct LateState {
+  static constexpr std::uint64_t kMaxListBytes = std::uint64_t{256} << 20;
+  static constexpr std::size_t kMaxEras = 16;
+
+  std::vector<LateEra> eras;
+  FallbackPolicy fallback;
+  std::uint64_t fallback_change = 0;  // how often the policy was set
+  RowRank floor;                      // covers the deletes that have no marker
+  std::uint64_t marker_set = 0;       // the number of `markers`; `old_markers` has the one before
+  MarkerSet markers;
+  MarkerSet old_markers;
+  LateRows list;
+  // Totals since the namespace was created.
+  std::uint64_t applied = 0;  // writes
+  std::uint64_t listed = 0;   // records, including the cleared ones
+  std::uint64_t lost = 0;     // origin entries that were skipped as unreadable
+  friend bool operator==(const LateState&, const LateState&) = default;
+
+  const LateEra* Find(std::uint32_t era) const;
+  LateEra* Find(std::uint32_t era);
+  bool IsOpen(std::uint32_t era) const;
+  bool Owes(NodeId node, std::uint32_t era) const;
+  NodeSet Debtors() const;  // of all eras
+  // Whether any era is open. Only then do deletes leave markers or raise the floor.
+  bool is_open() const { return fallback.is_allowed || (!eras.empty() && !Debtors().empty()); }
+  // It blocks a switch without a member and fallback, but never a drain.
+  bool is_full() const { return list.bytes > kMaxListBytes || eras.size() > kMaxEras; }
+  // Whether the namespace has never used late writes.
+  bool empty() const { return eras.empty() && fallback_change == 0 && marker_set + listed == 0; }
+  // Of Table::kLate.
+  std::uint64_t digest() const {
+    return markers.rows.digest + old_markers.rows.digest + list.digest;
+  }
+};
+
+// The decoders fail for bytes that the encoders would not have written.
+void Encode(const LateState& state, Encoder& out);
+LateState DecodeLateState(Decoder& in);
+
+}  // namespace quorate
