@@ -329,7 +329,18 @@ void Client::Disconnect() {
   machine.ScheduleService();
 }
 
+// Like the other options of a request, this follows from its content, so a script need not record it.
+void Client::MaybeAddSharedToken(GroupId group, DataRequest& data) {
+  using enum ConnectionRequest::Kind;
+  const std::uint64_t bits = Mix(DigestOf(data.request.txn).value, number_);
+  // A retry with a request ID gets its first result, which may be older than a new token.
+  if ((data.request.kind == kRead || data.request.kind == kWrite) && !data.id &&
+      Happens(shared_.config.workload.shared_tokens_parts, bits))
+    data.at_least = context_.tokens.Pick(group, Mix(bits));
+}
+
 bool Client::OnAnswer(const ClientAnswer& answer) {
+  for (const service::Result& result : answer.results) context_.tokens.OnResult(result);
   Socket& socket = *answer.socket;
   const bool is_next = answer.number == socket.answers_received++;
   if (socket.is_pipelined) {
@@ -370,6 +381,7 @@ void Client::AddToPipeline(const ScriptedOperation& step,
   if (pipelined_.size() >= kMaxPipelined) return;
   DataRequest data{std::get<ConnectionRequest>(step.what)};
   if (data.request.at_least && seen_.contains(group)) data.at_least = seen_.at(group);
+  MaybeAddSharedToken(group, data);
   // The core may not have more copies than a quorum.
   const bool is_judged = is_serving() && data.request.kind != ConnectionRequest::Kind::kWrite;
   const bool is_write = !data.request.txn.empty() && Summarize(DecodedTxn(data.request.txn)).writes;
@@ -465,6 +477,7 @@ void Client::Attempt() {
       data != nullptr && is_new && number_ % 2 == 0 && seen != seen_.end() &&
       context_.directory.StandingOf(operation.name_space).mode == Mode::kEventual)
     data->at_least = seen->second;
+  if (data != nullptr) MaybeAddSharedToken(item.group, *data);
   operation.attempts.push_back(socket_);
   if (shared_.trace.textual()) {
     shared_.trace.Say(ClientName(number_) + " asks " + NodeName(node_) + " in group " +

@@ -19,6 +19,7 @@
 
 #include "sim/client/directory.h"
 #include "sim/client/operation.h"
+#include "sim/client/shared_tokens.h"
 #include "sim/client/workload.h"
 #include "sim/machine/machine.h"
 #include "sim/network/messages.h"
@@ -40,6 +41,7 @@ struct ClientContext {
   // An evicted session would apply a retry again.
   bool are_sessions_kept = true;
   std::uint32_t sockets = 0;
+  SharedTokens tokens = {};
 };
 
 class Client {
@@ -102,6 +104,7 @@ class Client {
   // On a connection of its own, whose result is ignored.
   void SendAndForget(NodeId node, ClientRequestItem item);
   void Disconnect();
+  void MaybeAddSharedToken(GroupId group, DataRequest& data);
 
   // ---- pipelines
   void AddToPipeline(const ScriptedOperation& step, std::vector<ClientRequestItem>& pipeline);

@@ -169,6 +169,7 @@ void Clients::Serve(std::int64_t bound_ns) {
   context_.phase = ClientContext::Phase::kServing;
   context_.serve_bound_ns = bound_ns;
   context_.serving_since = shared_.now();
+  context_.tokens.ForgetNewest();
   for (Client& client : clients_) client.OnServe();
   if (programs_) programs_->StartCheck();
 }

@@ -289,6 +289,7 @@ struct WorkloadConfig {
   std::int64_t range_limit = 0;  // highest limit that a range asks for
   std::int64_t batch_size = 0;   // most writes of a batch
   // Shares of the clients that use these protocols.
+  std::int64_t shared_tokens_parts = 0;
   std::int64_t redis_parts = 0;
   std::int64_t etcd_parts = 0;
   std::int64_t lock_clients = 0;  // a number, besides `clients`

@@ -160,6 +160,10 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       {Unit::kCount, "0", 0, 1000},
       "Number of clients that may use request IDs even if that exceeds max_sessions. If it does, "
       "no client retries a write.");
+  Add(fields, "workload.shared_tokens", InOut(Work, &WorkloadConfig::shared_tokens_parts),
+      Chance("0"),
+      "Share of the key operations, and of the reads and writes with options, that carry a token "
+      "which any client has received: mostly the newest, sometimes one of an earlier era.");
   Add(fields, "workload.redis", InOut(Work, &WorkloadConfig::redis_parts), Chance("0"),
       "Share of all clients that send their reads and writes of keys as Redis commands, where one "
       "fits.");
