@@ -223,6 +223,7 @@ sim_batches = {
     'phases/probe.cc',
     'phases/resource_meter.cc',
     'phases/serving.cc',
+    'phases/stuck_replicas.cc',
     'phases/write_outages.cc',
     'shared/abstract_state.cc',
     'shared/choice.cc',

@@ -323,6 +323,35 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kRetention, "HIST-1",
      "in a healed cluster compacted changes are removed, and a history shrinks to its retention"},
 
+    // ## Single steps
+    {Check::kSnapshotRules, "STEP-1",
+     "a replica takes or answers each chunk of its leader, installs only one whole snapshot that "
+     "its logs continue, and neither uses nor passes on a state that it has given up"},
+    {Check::kLeadershipRules, "STEP-2",
+     "a leader hands over when it must, to the best usable voter and within a deadline; it "
+     "quiesces only when idle; a voter without a leader campaigns"},
+    {Check::kProposalRules, "STEP-3",
+     "a leader logs a change of members, a step of a switch or an expiry only when its "
+     "preconditions hold"},
+    {Check::kRestartRules, "STEP-4",
+     "a node acts in a mode only once a restart would return to it, and compacts only eventual "
+     "entries that a flush has covered"},
+    {Check::kCollectionRules, "STEP-5",
+     "a collection or a release names every entry that it depends on, refreshes included, and is "
+     "applied only once they are merged"},
+    {Check::kEventualRules, "STEP-6",
+     "an eventual replica's clock is past all its entries, its reads never go back, and a quorum "
+     "read rests on reports that were requested after it arrived"},
+    {Check::kForkRules, "STEP-7",
+     "a node notices a fork that a peer shows it, and then keeps that log and holds back whatever "
+     "relies on one branch"},
+    {Check::kRepairRules, "STEP-8",
+     "replies to a repair are true, a node gives up an entry only on the replies of enough "
+     "members, and a rebuild destroys nothing before it has succeeded"},
+    {Check::kRefusalRules, "STEP-9",
+     "a refusal has the cause that it names, no write that may be in a log is refused, and each "
+     "request ends by its deadline"},
+
     // ## Liveness
     {Check::kLeaderInTime, "LIVE-1",
      "the healed core elects a leader in time; the bound is extended while a snapshot waits for "
@@ -359,6 +388,9 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kHungLeaderYields, "LIVE-14",
      "a leader whose log hangs steps down in time if the other voters are healthy and can elect a "
      "successor, in either mode and without load"},
+    {Check::kReplicaCatchesUp, "LIVE-15",
+     "a healthy replica gets closer in time to a connected leader, or to any connected member that "
+     "has eventual entries which it lacks, while other nodes stay down"},
     {Check::kReadyNodeServes, "READY-1",
      "a node does not report that it is ready while it is cut off from the quorum that it needs, "
      "lacks what was committed before its boot, or refuses eventual writes because of its "

@@ -19,6 +19,7 @@
 #include "sim/phases/equal_disks.h"
 #include "sim/phases/hung_leaders.h"
 #include "sim/phases/soundness.h"
+#include "sim/phases/stuck_replicas.h"
 
 namespace quorate::sim {
 
@@ -72,6 +73,7 @@ class AvailabilityMonitor {
   const std::int64_t bound_ns_;
   EqualDisksMonitor equal_disks_{shared_, machines_};
   HungLeaderMonitor hung_leaders_{shared_, machines_, options_};
+  StuckReplicaMonitor stuck_replicas_{shared_, machines_, options_};
   std::int64_t last_look_ns_ = 0;
   bool is_catching_up_ = false;  // the group that is being looked at
   std::map<std::tuple<GroupId, NodeId, Access>, Wait> waits_;
