@@ -164,6 +164,7 @@ sim_batches = {
     'client/history_workload.cc',
     'client/key_operations.cc',
     'client/operation.cc',
+    'client/outage_steps.cc',
     'client/pipeline_generator.cc',
     'client/program_client.cc',
     'client/program_commands.cc',

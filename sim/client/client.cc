@@ -6,6 +6,7 @@
 
 #include "engine/service/consistency.h"
 #include "sim/client/key_operations.h"
+#include "sim/client/outage_steps.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/adapter.h"
 #include "sim/machine/sim_clock.h"
@@ -233,7 +234,7 @@ std::optional<ScriptedOperation> Client::DrawOperation() {
   if (aim_) {
     --aim_->operations_left;
     node_ = aim_->node;
-  } else if (move_.Chance(shared_.config.workload.move_parts) ||
+  } else if ((move_.Chance(shared_.config.workload.move_parts) && !Stays(context_, number_)) ||
              std::ranges::count(directory.nodes(), node_) == 0) {
     node_ = PickNearNode();
   }
@@ -248,6 +249,7 @@ std::optional<ScriptedOperation> Client::DrawOperation() {
   if (!directory.GroupOf(step.name_space)) step.name_space = 0;
   const GroupId group = directory.GroupOf(step.name_space).value_or(kDefaultNamespace);
   step.node = node_;
+  DrawOutageOptions(context_, number_, group, step);
   if (std::holds_alternative<ScriptedTransfer>(step.what)) {
     const NodeId leader = shared_.invariants.latest_leader(group);
     if (leader != NodeId()) step.node = leader;
@@ -443,7 +445,7 @@ void Client::Begin(const ScriptedOperation& step, std::optional<Mode> mode) {
     operation_ = std::move(operation);
     return;
   }
-  KeyRequestOptions options{number_, standing, is_serving(), std::nullopt};
+  KeyRequestOptions options{number_, standing, is_serving(), std::nullopt, step.is_pinned};
   if (std::holds_alternative<KeyTxn>(step.what)) {
     if (step.in_session)
       options.id = {SessionId(kFirstNamedSession.value() + number_),
@@ -524,7 +526,7 @@ bool Client::OnTimeout(const Event& event) {
     return true;
   }
   if (operation.script == nullptr) {
-    if (go_on_.Below(2) == 0) node_ = PickNode();
+    if (go_on_.Below(2) == 0 && !Stays(context_, number_)) node_ = PickNode();
   } else if (const ScriptedRetry* const retry = ScriptedRetryOf(operation)) {
     node_ = retry->node;
   }

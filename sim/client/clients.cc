@@ -98,6 +98,7 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
   ScriptedOperation step;
   step.node = node;
   step.name_space = *name_space;
+  step.is_pinned = action.is_pinned;
   std::optional<Mode> mode;
   switch (action.op) {
     case ScheduledOp::kPut:
@@ -113,8 +114,20 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
       step.what = ScriptedDrop{};
       break;
     case ScheduledOp::kSwitchMode:
-      step.what = ScriptedSwitch{};
+      step.what = action.switching;
       mode = action.mode;
+      break;
+    case ScheduledOp::kAllowFallback:
+      step.what = ScriptedLateOrder{ScriptedLateOrder::Kind::kAllowFallback, action.after_ns};
+      break;
+    case ScheduledOp::kDenyFallback:
+      step.what = ScriptedLateOrder{ScriptedLateOrder::Kind::kDenyFallback};
+      break;
+    case ScheduledOp::kStartFallback:
+      step.what = ScriptedLateOrder{ScriptedLateOrder::Kind::kStartFallback};
+      break;
+    case ScheduledOp::kClearLateWrites:
+      step.what = ScriptedLateOrder{ScriptedLateOrder::Kind::kClear};
       break;
     case ScheduledOp::kReplaceMember:
       step.what = ScriptedMembers{action.members};

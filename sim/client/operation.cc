@@ -18,8 +18,9 @@ DataRequest RequestFor(const Call& call, const KeyRequestOptions& options) {
   data.id = options.id;
   ConnectionRequest& request = data.request;
   const std::uint64_t bits = Mix(DigestOf(request.txn).value ^ options.client);
-  const bool is_eventual = options.standing.mode == Mode::kEventual;
+  const bool is_eventual = options.standing.mode == Mode::kEventual && !options.is_pinned;
   if (options.client % 4 == 2) request.required_mode = options.standing.mode;
+  if (options.is_pinned) request.required_mode = Mode::kStrong;
   if (read == nullptr) {
     // The healed core is a quorum, and perhaps no more.
     constexpr std::array kCopies = {kQuorumOfCopies, kOneCopy,  kOneCopy,

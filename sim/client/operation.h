@@ -41,6 +41,7 @@ struct KeyRequestOptions {
   Standing standing;  // of the namespace, as far as is known
   bool is_serving = false;
   std::optional<service::WriteId> id;
+  bool is_pinned = false;
 };
 DataRequest RequestFor(const Call& call, const KeyRequestOptions& options);
 

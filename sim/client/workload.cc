@@ -24,6 +24,7 @@ enum class Kind : std::uint8_t {
   kSwitchMode,
   kSetQuota,
   kReplaceMember,
+  kLateOrder,
 };
 
 }  // namespace
@@ -34,15 +35,25 @@ Workload::Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t clien
   const std::uint64_t entity = ClientKey(client);
   keys_ =
       SkewTable(static_cast<std::uint64_t>(std::max<std::int64_t>(work.keys, 1)), work.skew_parts);
-  shares_ = {work.put,           work.get,
-             work.stale_get,     work.cas,
-             work.cas_version,   work.put_if_absent,
-             work.expiring_put,  work.set_expiry,
-             work.increment,     work.del,
-             work.batch,         work.range,
-             work.transfer,      work.drop_namespace,
-             work.switch_mode,   work.set_quota,
-             work.replace_member};
+  shares_ = {
+      work.put,
+      work.get,
+      work.stale_get,
+      work.cas,
+      work.cas_version,
+      work.put_if_absent,
+      work.expiring_put,
+      work.set_expiry,
+      work.increment,
+      work.del,
+      work.batch,
+      work.range,
+      work.transfer,
+      work.drop_namespace,
+      work.switch_mode,
+      work.set_quota,
+      work.replace_member,
+      work.allow_fallback + work.deny_fallback + work.start_fallback + work.clear_late_writes};
   if (std::all_of(shares_.begin(), shares_.end(), [](std::int64_t share) { return share == 0; }))
     shares_[0] = 1;
   sights_.resize(config.namespaces.size());
@@ -136,7 +147,7 @@ ScriptedOperation Workload::Next(std::optional<std::size_t> name_space, bool ser
   std::vector<std::int64_t> shares = shares_;
   const std::uint64_t kind_bits = kind_.Bits();
   for (const Kind disturbs : {Kind::kTransfer, Kind::kDropNamespace, Kind::kSwitchMode,
-                              Kind::kSetQuota, Kind::kReplaceMember}) {
+                              Kind::kSetQuota, Kind::kReplaceMember, Kind::kLateOrder}) {
     if (serving) shares[static_cast<std::size_t>(disturbs)] = 0;
   }
   const bool nothing_left =
@@ -162,6 +173,10 @@ ScriptedOperation Workload::Next(std::optional<std::size_t> name_space, bool ser
   }
   if (kind == Kind::kReplaceMember) {
     wanted.what = ScriptedMembers{draw_members(detail_.Bits())};
+    return wanted;
+  }
+  if (kind == Kind::kLateOrder) {
+    wanted.what = ScriptedLateOrder{};
     return wanted;
   }
   if (kind == Kind::kBatch) {
@@ -219,6 +234,7 @@ ScriptedOperation Workload::Next(std::optional<std::size_t> name_space, bool ser
     case Kind::kSwitchMode:
     case Kind::kSetQuota:
     case Kind::kReplaceMember:
+    case Kind::kLateOrder:
       break;
   }
   return wanted;

@@ -467,23 +467,38 @@ enum class ScheduledOp : std::uint8_t {
   kDelete,
   kDropNamespace,
   kSwitchMode,
-  kReplaceMember
+  kReplaceMember,
+  kAllowFallback,
+  kDenyFallback,
+  kStartFallback,
+  kClearLateWrites,
 };
 // One request to `node`, from a client of its own.
 struct OperationAction {
   static constexpr ActionTraits kTraitsByOp[] = {
-      {"put", "", FaultClass::kNone, Ends::kAtOnce, "A client writes."},
+      {"put", "", FaultClass::kNone, Ends::kAtOnce,
+       "A client writes. With `pinned` it requires the strong mode, so fallback does not serve "
+       "it."},
       {"get", "", FaultClass::kNone, Ends::kAtOnce, "A client reads."},
       {"delete", "", FaultClass::kNone, Ends::kAtOnce, "A client deletes."},
       {"drop_namespace", "", FaultClass::kNone, Ends::kAtOnce,
        "A client drops a namespace, which is then recreated under the same name."},
       {"switch_mode", "", FaultClass::kNone, Ends::kAtOnce,
        "A client switches a namespace to the given mode, by default the other one. Without `node` "
-       "it asks the leader."},
+       "it asks the leader. A switch to strong leaves out the members in `without`. A switch to "
+       "eventual needs `force` while late writes are owed."},
       {"replace_member", "scheduled.replace_member", FaultClass::kNone, Ends::kAtOnce,
        "An operator replaces a member of the cluster with one of cluster.spares; `lost` declares "
        "its disk lost. The request is sent once, to `node` or the leader, and not within "
        "workload.timeout of time.horizon."},
+      {"allow_fallback", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator allows fallback in a namespace. With `after`, a node starts it by itself after "
+       "that long without a quorum."},
+      {"deny_fallback", "", FaultClass::kNone, Ends::kAtOnce, "An operator denies fallback."},
+      {"start_fallback", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator starts fallback on a node."},
+      {"clear_late_writes", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator clears a namespace's list of late writes."},
   };
   NodeRef node;
   std::string name_space = "default";
@@ -492,8 +507,13 @@ struct OperationAction {
   std::string value;
   std::optional<Mode> mode{};
   ChangeMembers members{};
+  ScriptedSwitch switching{};
+  std::int64_t after_ns = 0;
+  bool is_pinned = false;
   static void Fields(auto& self, auto&& field) {
-    field("node", self.node, self.op < ScheduledOp::kSwitchMode ? kRequired : kAlwaysWritten);
+    const bool needs_node =
+        self.op < ScheduledOp::kSwitchMode || self.op == ScheduledOp::kStartFallback;
+    field("node", self.node, needs_node ? kRequired : kAlwaysWritten);
     if (self.op == ScheduledOp::kReplaceMember) {
       field("remove", self.members.remove, kRequired);
       field("add", self.members.add, kRequired);
@@ -504,11 +524,20 @@ struct OperationAction {
     field("namespace", self.name_space, drops ? kRequired : kAlwaysWritten, AsNamespace{});
     if (self.op <= ScheduledOp::kDelete) field("key", self.key, kRequired, AsKey{});
     if (self.op == ScheduledOp::kPut) field("value", self.value, kRequired);
-    if (self.op == ScheduledOp::kSwitchMode) field("to", self.mode, kOptional);
+    if (self.op <= ScheduledOp::kDelete) field("pinned", self.is_pinned, kOptional);
+    if (self.op == ScheduledOp::kAllowFallback)
+      field("after", self.after_ns, kOptional, kAsInterval);
+    if (self.op != ScheduledOp::kSwitchMode) return;
+    field("to", self.mode, kOptional);
+    field("without", self.switching.without, kOptional);
+    field("force", self.switching.force, kOptional);
   }
   void Validate(auto&& check) const {
     if (op == ScheduledOp::kReplaceMember)
       check(members.add != members.remove, "add", "must be another node");
+    check(switching.without.empty() || mode != Mode::kEventual, "without",
+          "is only for a switch to strong");
+    check(!switching.force || mode != Mode::kStrong, "force", "is only for a switch to eventual");
   }
   bool operator==(const OperationAction&) const = default;
 };

@@ -285,9 +285,14 @@ struct WorkloadConfig {
       0;  // share of clients that open a session and retry under one number
   std::int64_t named_clients = 0;  // the first so many name their sessions instead
   Dist retry_after_ns;
-  std::int64_t move_parts = 0;   // before an operation: the client goes over to another node
-  std::int64_t range_limit = 0;  // highest limit that a range asks for
-  std::int64_t batch_size = 0;   // most writes of a batch
+  std::int64_t move_parts = 0;    // before an operation: the client goes over to another node
+  std::int64_t range_limit = 0;   // highest limit that a range asks for
+  std::int64_t batch_size = 0;    // most writes of a batch
+  std::int64_t pinned_parts = 0;  // of the clients: they require the strong mode
+  std::int64_t stay_parts = 0;    // of the clients: they never leave their node
+  std::int64_t switch_without_parts = 0;
+  std::int64_t switch_force_parts = 0;
+  Dist fallback_after_ns;
   // Shares of the clients that use these protocols.
   std::int64_t shared_tokens_parts = 0;
   std::int64_t redis_parts = 0;
@@ -310,6 +315,10 @@ struct WorkloadConfig {
   std::int64_t drop_namespace = 0;
   std::int64_t switch_mode = 0;
   std::int64_t set_quota = 0;
+  std::int64_t allow_fallback = 0;
+  std::int64_t deny_fallback = 0;
+  std::int64_t start_fallback = 0;
+  std::int64_t clear_late_writes = 0;
   std::int64_t replace_member = 0;       // of the cluster
   std::int64_t change_members_rate = 0;  // orders of the administrator, in micro-events a second
   BurstConfig burst;

@@ -43,6 +43,14 @@ void AddOps(std::vector<Field>& fields) {
        "Weight: switch a namespace to the other mode."},
       {"set_quota", &WorkloadConfig::set_quota, "0",
        "Weight: set a namespace's quota below what its keys would fill, or remove it."},
+      {"allow_fallback", &WorkloadConfig::allow_fallback, "0",
+       "Weight: allow fallback in a namespace."},
+      {"deny_fallback", &WorkloadConfig::deny_fallback, "0",
+       "Weight: deny fallback in a namespace."},
+      {"start_fallback", &WorkloadConfig::start_fallback, "0",
+       "Weight: start fallback on a node, mostly one that has no leader."},
+      {"clear_late_writes", &WorkloadConfig::clear_late_writes, "0",
+       "Weight: clear a namespace's list of late writes."},
       {"replace_member", &WorkloadConfig::replace_member, "0",
        "Weight: replace a cluster member with one of cluster.spares."},
   };
@@ -179,6 +187,21 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       "Time after which a client with a session retries an unanswered request.");
   Add(fields, "workload.move", PerRun{Into(Work, &WorkloadConfig::move_parts)}, Chance("0.1"),
       "Probability that a client moves to another node before an operation.");
+  Add(fields, "workload.stay", PerRun{Into(Work, &WorkloadConfig::stay_parts)}, Chance("0"),
+      "Share of clients that stay on their node until time.horizon, even to retry.");
+  Add(fields, "workload.pinned", PerRun{Into(Work, &WorkloadConfig::pinned_parts)}, Chance("0"),
+      "Share of clients that require the strong mode, so that fallback does not serve them. Every "
+      "fourth client also requires the mode that it knows.");
+  Add(fields, "workload.switch.without", PerRun{Into(Work, &WorkloadConfig::switch_without_parts)},
+      Chance("0"),
+      "Share of the switches to strong that leave out members, mostly the unreachable ones.");
+  Add(fields, "workload.switch.force", PerRun{Into(Work, &WorkloadConfig::switch_force_parts)},
+      Chance("0"),
+      "Share of the switches to eventual that are forced, although late writes may be owed.");
+  Add(fields, "workload.fallback_after", PerEvent{Into(Work, &WorkloadConfig::fallback_after_ns)},
+      {Unit::kDuration, "\"0s\"", 0, kHour},
+      "For allow_fallback: time without a quorum after which a node starts fallback; 0 means "
+      "never.");
   Add(fields, "workload.range_limit", PerRun{Into(Work, &WorkloadConfig::range_limit)},
       Number("10", 1, 1'000), "Maximum rows that a range read requests.");
   Add(fields, "workload.batch_size", PerRun{Into(Work, &WorkloadConfig::batch_size)},

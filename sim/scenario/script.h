@@ -9,6 +9,7 @@
 // Units: virtual nanoseconds; counts from 0. A frame counts if its link is not cut when it is sent.
 // Stored: names of sites and keys stand in files, never rename one.
 #pragma once
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -129,9 +130,23 @@ struct ScriptedCreation {  // of the namespace
 struct ScriptedDrop {  // of the namespace
   friend bool operator==(const ScriptedDrop&, const ScriptedDrop&) = default;
 };
-struct ScriptedSwitch {  // of the namespace's mode
+struct ScriptedSwitch {              // of the namespace's mode
+  std::vector<NodeId> without = {};  // if it is to strong
+  bool force = false;                // if it is to eventual
   friend bool operator==(const ScriptedSwitch&, const ScriptedSwitch&) = default;
 };
+// An operator's request about the namespace's fallback or late writes.
+struct ScriptedLateOrder {
+  enum class Kind : std::uint8_t { kAllowFallback, kDenyFallback, kStartFallback, kClear };
+  Kind kind = Kind::kAllowFallback;
+  std::int64_t after_ns = 0;  // of kAllowFallback; 0: no timer
+  friend bool operator==(const ScriptedLateOrder&, const ScriptedLateOrder&) = default;
+};
+inline const char* NameOf(ScriptedLateOrder::Kind kind) {
+  constexpr std::array kNames = {"allow_fallback", "deny_fallback", "start_fallback",
+                                 "clear_late_writes"};
+  return kNames[static_cast<std::size_t>(kind)];
+}
 struct ScriptedQuota {  // of the namespace
   Quota quota;
   friend bool operator==(const ScriptedQuota&, const ScriptedQuota&) = default;
@@ -195,12 +210,13 @@ struct ScriptedOperation {
   std::size_t name_space = 0;  // place in the list of namespaces
   std::variant<KeyTxn, Read, SessionOpening, ScriptedTransfer, ScriptedCreation, ScriptedDrop,
                ScriptedSwitch, ScriptedQuota, ScriptedMembers, ConnectionRequest, ScriptedClose,
-               ScriptedSlowReading, ScriptedWatch>
+               ScriptedSlowReading, ScriptedWatch, ScriptedLateOrder>
       what;
   bool in_session = false;  // of a command: under the client's session, if it has one
   bool may_retry = false;   // as many times as `retries` says, then at its last pace and node
   std::vector<ScriptedRetry> retries;
   std::vector<std::uint32_t> gives_up_at;  // refusals, from 1, that end it
+  bool is_pinned = false;                  // a key operation requires the strong mode
   friend bool operator==(const ScriptedOperation&, const ScriptedOperation&) = default;
 };
 

@@ -49,6 +49,7 @@ const auto& OperationKinds() {
     add_up_to(ConnectionRequest::Kind::kProcedureWatched,
               [](auto kind) { return ConnectionRequest{kind}; });
     add_up_to(ScriptedWatch::Kind::kProgress, [](auto kind) { return ScriptedWatch{kind}; });
+    add_up_to(ScriptedLateOrder::Kind::kClear, [](auto kind) { return ScriptedLateOrder{kind}; });
     return list;
   }();
   return *kinds;
@@ -291,6 +292,7 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
     field("namespace", self.name_space, kOptional, AsNamespace{});
     body();
     field("session", self.in_session, kOptional);
+    field("pinned", self.is_pinned, kOptional);
     field("retry", self.may_retry, kOptional);
     field("retries", self.retries, kOptional);
     field("gives_up_at", self.gives_up_at, kOptional, AsCount(1, 1'000'000));
@@ -328,7 +330,8 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
         "must be one of put, put_if_absent, delete, cas, cas_version, increment, set_expiry, "
         "batch, get, range, open_session, create_namespace, drop_namespace, "
         "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
-        "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly");
+        "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly, "
+        "allow_fallback, deny_fallback, start_fallback, clear_late_writes");
   }
 
   static void BodyFields(auto& self, auto& /*field*/) {
@@ -382,6 +385,14 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
   }
   static void BodyFields(MaybeConst<ScriptedTransfer> auto& self, auto& field) {
     field("to", self.target, kOptional);
+  }
+  static void BodyFields(MaybeConst<ScriptedSwitch> auto& self, auto& field) {
+    field("without", self.without, kOptional);
+    field("force", self.force, kOptional);
+  }
+  static void BodyFields(MaybeConst<ScriptedLateOrder> auto& self, auto& field) {
+    if (self.kind == ScriptedLateOrder::Kind::kAllowFallback)
+      field("after", self.after_ns, kOptional, AsDuration());
   }
   static void BodyFields(MaybeConst<ScriptedQuota> auto& self, auto& field) {
     field("rows", self.quota.rows, kOptional, kAsAmount);

@@ -100,6 +100,7 @@ class NodeRemoval {
   }
   bool Apply(OperationAction& operation) const {
     Apply(operation.node);  // a neighbour gets the request
+    Apply(operation.switching.without);
     return Apply(operation.members.add) && Apply(operation.members.remove);
   }
 
@@ -138,6 +139,8 @@ void RemoveFromScript(Script& script, const NodeRemoval& removal, NodeId id) {
   for (ScriptedOperation& operation : script.operations) {
     operation.node = removal.Map(operation.node);
     for (ScriptedRetry& retry : operation.retries) retry.node = removal.Map(retry.node);
+    if (auto* const request = std::get_if<ScriptedSwitch>(&operation.what))
+      removal.Apply(request->without);
     if (ScriptedTransfer* transfer = std::get_if<ScriptedTransfer>(&operation.what))
       transfer->target = removal.Is(transfer->target) ? NodeId() : removal.Map(transfer->target);
   }

@@ -127,7 +127,8 @@ const Mistake kMistakes[] = {
      "script.operations[0].do: must be one of put, put_if_absent, delete, cas, cas_version, "
      "increment, set_expiry, batch, get, range, open_session, create_namespace, drop_namespace, "
      "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
-     "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly"},
+     "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly, "
+     "allow_fallback, deny_fallback, start_fallback, clear_late_writes"},
     {"ScriptOperationOfNobody",
      With(R"("resolved":1,"script":{"operations":[{"at":"1s","do":"get","key":"k"}]})"),
      "script.operations[0].node: is missing"},
@@ -387,7 +388,8 @@ const Mistake kMistakes[] = {
      "map_error, corrupt, damage, image, "
      "old_image, "
      "lying_sync, transfer, change_members, foreign_hello, "
-     "put, get, delete, drop_namespace, switch_mode, replace_member"},
+     "put, get, delete, drop_namespace, switch_mode, replace_member, allow_fallback, "
+     "deny_fallback, start_fallback, clear_late_writes"},
     {"DropsWithoutANamespaceToDrop", With(R"("workload":{"ops":{"put":1,"drop_namespace":1}})"),
      "workload.ops.drop_namespace: has no effect without a namespace besides \"default\""},
     {"SwitchToNoMode", With(R"("schedule":[{"at":"9s","do":"switch_mode","to":"lazy"}])"),
