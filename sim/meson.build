@@ -210,6 +210,7 @@ sim_batches = {
     'machine/step_observer.cc',
     'machine/tell_step.cc',
     'machine/watch_streams.cc',
+    'network/message_filter.cc',
     'network/sim_net.cc',
     'network/uplink.cc',
     'network/wire.cc',

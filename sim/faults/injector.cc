@@ -55,12 +55,7 @@ class Injector::Handlers {
     }
     return Cut(std::move(links));
   }
-  bool Begin(const IsolateAction& action) {
-    CutWay way = CutWay::kBoth;
-    if (action.direction == Direction::kInto) way = CutWay::kInto;
-    if (action.direction == Direction::kOutOf) way = CutWay::kOutOf;
-    return Cut(LinksToPeers(node_, way));
-  }
+  bool Begin(const IsolateAction& action) { return Cut(LinksToPeers(node_, action.direction)); }
   bool Begin(const CutAction& action) {
     if (action.flap_ns > 0) injector_.PushStep(fault_, 0, action.flap_ns);
     return Cut(wire_.EndpointsOf(action.links));
@@ -89,6 +84,9 @@ class Injector::Handlers {
   void Begin(const DropLargeAction& action) {
     const auto bytes = static_cast<std::size_t>(action.bytes);
     wire_.net().DropLarge(shared_.EndpointOf(node_), shared_.nodes, bytes, until_);
+  }
+  void Begin(const DropMessagesAction& action) {
+    wire_.AddFilter({LinksToPeers(node_, action.direction), action.type, action.delay_ns, until_});
   }
   bool Begin(const ForeignHelloAction&) { return machine().ReceiveForeignHello(); }
 
@@ -196,7 +194,11 @@ class Injector::Handlers {
     return {shared_.EndpointOf(from), shared_.EndpointOf(to)};
   }
 
-  std::vector<DirectedLink> LinksToPeers(NodeId node, CutWay way = CutWay::kBoth) const {
+  std::vector<DirectedLink> LinksToPeers(NodeId node,
+                                         Direction direction = Direction::kBoth) const {
+    CutWay way = CutWay::kBoth;
+    if (direction == Direction::kInto) way = CutWay::kInto;
+    if (direction == Direction::kOutOf) way = CutWay::kOutOf;
     std::vector<std::vector<Endpoint>> sides(2);
     for (Endpoint one = 0; one < shared_.nodes; ++one)
       sides[one == shared_.EndpointOf(node) ? 0 : 1].push_back(one);

@@ -216,7 +216,10 @@ void SimNet::Mend(Endpoint from, Endpoint to) {
 }
 
 void SimNet::NoteBusy(Endpoint from, Endpoint to, std::int64_t since, std::int64_t until) {
-  if (until - since <= patience_ns_ / 2) return;
+  if (until - since > patience_ns_ / 2) NoteTrouble(from, to, until);
+}
+
+void SimNet::NoteTrouble(Endpoint from, Endpoint to, std::int64_t until) {
   Trouble& trouble = At(from, to).trouble;
   ++trouble.count;
   trouble.until = std::max(trouble.until, until);

@@ -90,6 +90,7 @@ class SimNet {
   void Heal(Endpoint from, Endpoint to);
   // From now on for ever no cut, clog and bound; the rest stays.
   void Mend(Endpoint from, Endpoint to);
+  bool IsHealed(Endpoint from, Endpoint to) const { return At(from, to).healed; }
   // From now on a frame that takes longer counts as trouble.
   void SetPatience(std::int64_t patience_ns) { patience_ns_ = patience_ns; }
   // How often anything went wrong on the link, and until when frames are held up by it: lost, spoiled, overtaken or
@@ -99,6 +100,7 @@ class SimNet {
     std::int64_t until = 0;
   };
   const Trouble& trouble(Endpoint from, Endpoint to) const { return At(from, to).trouble; }
+  void NoteTrouble(Endpoint from, Endpoint to, std::int64_t until);
 
   // The sender has been transmitting without a pause during this time. A long one counts as trouble.
   void NoteBusy(Endpoint from, Endpoint to, std::int64_t since, std::int64_t until);

@@ -1,5 +1,6 @@
 #include "sim/network/wire.h"
 
+#include <algorithm>
 #include <type_traits>
 #include <utility>
 
@@ -170,12 +171,39 @@ std::string Wire::TellFrame(std::uint32_t slot) {
 
 std::optional<Frame> Wire::TakeFrame(std::uint32_t slot) {
   std::optional<Flight<Frame>> flight = Take(frames_, slot);
-  if (!flight) return std::nullopt;
+  if (!flight || !ApplyFilters(*flight)) return std::nullopt;
   const std::int64_t share = shared_.config.checks.codec_parts;
   // Where nothing is left to chance, all or none.
   const bool sampled = share > 0 && (shared_.config.script || codec_[flight->to].Chance(share));
   if (!sampled && !flight->spoil) return std::move(flight->body);
   return ThroughCodec(std::move(*flight));
+}
+
+bool Wire::ApplyFilters(Flight<Frame>& flight) {
+  const std::int64_t now = shared_.now();
+  std::erase_if(filters_, [now](const MessageFilter& filter) { return filter.until_ns <= now; });
+  auto* const batch = std::get_if<BatchFrame>(&flight.body);
+  if (batch == nullptr || flight.is_delayed || net_.IsHealed(flight.from, flight.to)) return true;
+  for (const MessageFilter& filter : filters_) {
+    if (std::ranges::count(filter.links, DirectedLink{flight.from, flight.to}) == 0) continue;
+    BatchFrame taken{batch->from, batch->to, batch->from_conn, batch->to_conn,
+                     filter.TakeFrom(batch->messages)};
+    if (taken.messages.empty()) continue;
+    net_.NoteTrouble(flight.from, flight.to, now + filter.delay_ns);
+    if (shared_.trace.textual())
+      shared_.trace.Say((filter.delay_ns > 0 ? "delayed " : "lost ") +
+                        TellFlight(taken, flight.sent_ns));
+    if (filter.delay_ns > 0) {
+      Event event;
+      event.kind = EventKind::kFrame;
+      event.node = static_cast<std::uint16_t>(flight.to + 1);
+      event.slot = frames_.Put(
+          {std::move(taken), flight.from, flight.to, 0, flight.spoil, flight.sent_ns, true});
+      shared_.queue.Push(now + filter.delay_ns, event);
+    }
+    if (batch->messages.empty()) return false;
+  }
+  return true;
 }
 
 std::optional<Frame> Wire::ThroughCodec(Flight<Frame> flight) {

@@ -15,6 +15,7 @@
 
 #include "engine/effect.h"
 #include "net/peer/frame.h"
+#include "sim/network/message_filter.h"
 #include "sim/network/messages.h"
 #include "sim/network/sim_net.h"
 #include "sim/shared/shared.h"
@@ -36,6 +37,8 @@ class Wire {
   void ObserveFrames(std::function<void(const Frame&)> observer) {
     observer_ = std::move(observer);
   }
+  // It applies to frames as they arrive, until it ends or their link is healed.
+  void AddFilter(MessageFilter filter) { filters_.push_back(std::move(filter)); }
   void Send(Frame frame);
   void Send(ClientCall call);
   void Send(ClientAnswer answer);
@@ -56,11 +59,14 @@ class Wire {
     std::uint32_t bytes = 0;
     std::optional<std::uint64_t> spoil;
     std::int64_t sent_ns = 0;
+    bool is_delayed = false;  // by a filter
   };
   template <class Body>
   void Dispatch(Slab<Flight<Body>>& slab, Flight<Body> flight, Event event);
   template <class Body>
   std::optional<Flight<Body>> Take(Slab<Flight<Body>>& slab, std::uint32_t slot);
+  // Returns whether anything is left of the frame.
+  bool ApplyFilters(Flight<Frame>& flight);
   std::optional<Frame> ThroughCodec(Flight<Frame> flight);
   void SetLinks(std::size_t clients);
   void SetScript(const Script& script);
@@ -72,6 +78,7 @@ class Wire {
   Slab<Flight<ClientAnswer>> answers_;
   std::vector<Choice> codec_;  // by receiver
   std::function<void(const Frame&)> observer_;
+  std::vector<MessageFilter> filters_;
 };
 
 }  // namespace quorate::sim

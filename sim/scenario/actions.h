@@ -13,6 +13,7 @@
 
 #include "engine/mode/mode.h"
 #include "engine/raft/configuration.h"
+#include "sim/scenario/message_type.h"
 #include "sim/scenario/record_fields.h"
 #include "sim/scenario/script.h"
 
@@ -332,6 +333,24 @@ struct DropLargeAction {
   bool operator==(const DropLargeAction&) const = default;
 };
 
+struct DropMessagesAction {
+  static constexpr ActionTraits kTraits{
+      "drop_messages", "", FaultClass::kLossyLink, Ends::kAtDeadline,
+      "A node's links lose the messages of one `type`, also those in flight. With `delay` they "
+      "arrive that much later instead."};
+  NodeRef node;
+  MessageType type = MessageType::kOther;
+  Direction direction = Direction::kBoth;
+  std::int64_t delay_ns = 0;
+  static void Fields(auto& self, auto&& field) {
+    field("node", self.node, kRequired);
+    field("type", self.type, kRequired);
+    field("direction", self.direction, kOptional);
+    field("delay", self.delay_ns, kOptional, AsDuration(1));
+  }
+  bool operator==(const DropMessagesAction&) const = default;
+};
+
 struct SyncErrorAction {
   static constexpr ActionTraits kTraits{"sync_error", "", FaultClass::kDiskError, Ends::kAtOnce,
                                         "The next sync fails."};
@@ -548,9 +567,9 @@ using Action =
                  DisconnectAction, HealAction, CrashAction, WipeAction, RestartAction, PauseAction,
                  ClockStepAction, ClockFreezeAction, DiskSlowAction, DiskStallAction,
                  DiskFullAction, ReadErrorsAction, WriteErrorsAction, DropLargeAction,
-                 SyncErrorAction, WriteErrorAction, MapErrorAction, CorruptAction, DamageAction,
-                 ImageAction, OldImageAction, LyingSyncAction, TransferAction, ChangeMembersAction,
-                 ForeignHelloAction, OperationAction>;
+                 DropMessagesAction, SyncErrorAction, WriteErrorAction, MapErrorAction,
+                 CorruptAction, DamageAction, ImageAction, OldImageAction, LyingSyncAction,
+                 TransferAction, ChangeMembersAction, ForeignHelloAction, OperationAction>;
 
 const ActionTraits& TraitsOf(const Action& action);
 inline const char* NameOf(const Action& action) { return TraitsOf(action).name; }

@@ -88,6 +88,7 @@ std::string ExampleOf(const ActionSpec& spec) {
       {"steps", R"([{"node":1,"until":"600ms"}])"},
       {"peer", "2"},
       {"add", "4"},
+      {"type", R"("heartbeat")"},
       {"store", R"("map")"},
       {"namespace", R"("other")"}};
   std::string entry = Cat(R"({"at":"2s","do":")", spec.name, "\"");

@@ -384,7 +384,8 @@ const Mistake kMistakes[] = {
     {"UnknownAction", With(R"("schedule":[{"at":"1s","do":"explode"}])"),
      "schedule[0].do: must be one of partition, isolate, cut, clog, swizzle, disconnect, heal, "
      "crash, wipe, restart, pause, clock_step, clock_freeze, disk_slow, "
-     "disk_stall, disk_full, read_errors, write_errors, drop_large, sync_error, write_error, "
+     "disk_stall, disk_full, read_errors, write_errors, drop_large, drop_messages, "
+     "sync_error, write_error, "
      "map_error, corrupt, damage, image, "
      "old_image, "
      "lying_sync, transfer, change_members, foreign_hello, "
