@@ -16,6 +16,14 @@ struct JsonInput;
 
 // The faults for one occurrence of a step.
 struct AimedStep {
+  enum class Timing : std::uint8_t {
+    kAtStep,
+    kAtStepAfterPrevious,  // only occurrences after the previous entry's faults count
+    kAtNewMark,            // instead of the step: a mark that the run reaches for the first time
+  };
+  // Of the first fault.
+  enum class Length : std::uint8_t { kAny, kMaximum, kForGood };
+
   std::string step;
   std::int64_t from_ns = 0;   // earlier occurrences do not count
   std::uint64_t skipped = 0;  // nor do so many after that
@@ -25,6 +33,8 @@ struct AimedStep {
   std::vector<std::string> faults = {};  // names of actions
   std::int64_t max_duration_ns = 0;
   std::uint64_t seed = 0;  // of the faults' nodes, times and parameters
+  Timing timing = Timing::kAtStep;
+  Length length = Length::kAny;
 };
 
 // Damage that starts a repair. Its place is chosen when it is due, so that some copy of everything is left.

@@ -29,6 +29,7 @@ void MarkCounter::Reach(const char* name) {
   // Where an address lands decides nothing but the time to find it.
   auto at = static_cast<std::size_t>((reinterpret_cast<std::uintptr_t>(name) >> 2) % kCells);
   while (cells_[at].name != nullptr && cells_[at].name != name) at = (at + 1) % kCells;
+  if (cells_[at].name == nullptr && CountOf(name) == 0) reached_.push_back(name);
   cells_[at].name = name;
   ++cells_[at].count;
   ++total_;

@@ -23,6 +23,8 @@ class MarkCounter {
   std::map<std::string, std::uint64_t> ByName() const;
   // Of all marks: what has not moved needs no second look.
   std::uint64_t total() const { return total_; }
+  // The marks that were reached, in the order of their first occurrences.
+  const std::vector<const char*>& reached() const { return reached_; }
   // From now on, each mark that is reached is appended to `log`.
   void LogTo(std::vector<const char*>& log) { log_ = &log; }
 
@@ -34,6 +36,7 @@ class MarkCounter {
   static constexpr std::size_t kCells = 512;  // far more than there are marks
   std::array<Cell, kCells> cells_{};
   std::uint64_t total_ = 0;
+  std::vector<const char*> reached_;
   std::vector<const char*>* log_ = nullptr;
 };
 
