@@ -1,5 +1,6 @@
 #include "engine/inspection.h"
 
+#include <algorithm>
 #include <limits>
 
 namespace quorate {
@@ -46,6 +47,21 @@ SwitchOutlook GetOutlook(Decoder& in) {
   return outlook;
 }
 
+void PutMembersAndGuards(Encoder& out, const SwitchOutlook& outlook) {
+  for (const NodeSet* nodes : {&outlook.voters, &outlook.learners, &outlook.away, &outlook.debtors})
+    EncodeNodes(*nodes, out);
+  const SwitchGuards& guards = outlook.guards;
+  for (const bool flag : {guards.awaits_late_writes, guards.has_history, guards.is_late_list_full})
+    out.U8(flag ? 1 : 0);
+}
+
+void GetMembersAndGuards(Decoder& in, SwitchOutlook& outlook) {
+  for (NodeSet* nodes : {&outlook.voters, &outlook.learners, &outlook.away, &outlook.debtors})
+    *nodes = DecodeNodes(in);
+  outlook.guards = {GetFlag(in), GetFlag(in), GetFlag(in)};
+  if (outlook.voters.empty()) in.Fail();
+}
+
 void PutField(Encoder& out, const EraFigures& figures) {
   out.Varint(figures.members.size());
   for (const MemberLag& lag : figures.members) {
@@ -79,6 +95,32 @@ EraFigures GetFigures(Decoder& in) {
 
 }  // namespace
 
+std::optional<SwitchStatus> WhyRefused(const SwitchMode& request, const SwitchOutlook& outlook) {
+  if (request.needs_version6() && outlook.voters.empty()) return SwitchStatus::kOldVersion;
+  if (!request.absent.empty()) {
+    if (const auto refusal = CheckAbsentees(request.absent, outlook.voters, outlook.learners))
+      return refusal;
+  }
+  SwitchMode current = request;
+  current.epoch = outlook.now.epoch;
+  const SwitchStatus status = Decide(current, Index(), outlook.now, outlook.guards).status;
+  return IsRefusal(status) ? std::optional(status) : std::nullopt;
+}
+
+Inspection Without(Inspection inspection, const NodeSet& absent) {
+  if (absent.empty() || !inspection.figures) return inspection;
+  SwitchOutlook& outlook = inspection.outlook;
+  std::erase_if(outlook.blockers,
+                [&](const SwitchBlocker& blocker) { return Contains(absent, blocker.member); });
+  std::uint64_t lag = 0;
+  for (const MemberLag& member : inspection.figures->members) {
+    if (!Contains(absent, member.member)) lag = std::max(lag, member.entries);
+  }
+  if (lag == 0 && outlook.to_fetch > 0) --outlook.round_trips;
+  outlook.to_fetch = std::min(outlook.to_fetch, lag);
+  return inspection;
+}
+
 std::string Encode(const Inspection& inspection) {
   std::string bytes;
   Encoder out(bytes);
@@ -86,6 +128,7 @@ std::string Encode(const Inspection& inspection) {
   PutField(out, inspection.outlook);
   out.U8(inspection.figures ? 1 : 0);
   if (inspection.figures) PutField(out, *inspection.figures);
+  if (!inspection.outlook.voters.empty()) PutMembersAndGuards(out, inspection.outlook);
   return bytes;
 }
 
@@ -93,6 +136,7 @@ std::optional<Inspection> DecodeInspection(std::string_view bytes) {
   Decoder in(bytes);
   Inspection inspection{.leader = GetNode(in), .outlook = GetOutlook(in)};
   if (GetFlag(in)) inspection.figures = GetFigures(in);
+  if (in.left() > 0) GetMembersAndGuards(in, inspection.outlook);
   if (!in.done()) return std::nullopt;
   return inspection;
 }

@@ -22,6 +22,11 @@ struct Inspection {
   friend bool operator==(const Inspection&, const Inspection&) = default;
 };
 
+// Why the request would be refused now, whatever epoch it names. Requires: the outlook is a leader's.
+std::optional<SwitchStatus> WhyRefused(const SwitchMode& request, const SwitchOutlook& outlook);
+// The dry run of a switch that leaves out these members.
+Inspection Without(Inspection inspection, const NodeSet& absent);
+
 std::string Encode(const Inspection& inspection);
 std::optional<Inspection> DecodeInspection(std::string_view bytes);
 

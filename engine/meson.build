@@ -111,6 +111,7 @@ engine_batches = {
     'repair/state_builder.cc',
     'repair/state_merge.cc',
     'repair/state_rebuild.cc',
+    'replica/absence.cc',
     'replica/catalogue_applier.cc',
     'replica/digest_exchange.cc',
     'replica/digest_tally.cc',

@@ -609,7 +609,10 @@ const Era* Replica::era(GroupId group) const {
 }
 
 std::optional<SwitchOutlook> Replica::Outlook(Now now, GroupId group) const {
-  return switches_.Outlook(view(), modes_.eras(), now, group, disk_.sync_time());
+  std::optional<SwitchOutlook> outlook =
+      switches_.Outlook(view(), modes_.eras(), now, group, disk_.sync_time());
+  if (outlook) outlook->guards.has_history = expiry_.expiries().HasHistory(group);
+  return outlook;
 }
 
 std::optional<EraFigures> Replica::Figures(Now now, GroupId group) const {

@@ -307,8 +307,8 @@ class Era {
 
   // Once at the end of each step.
   void Finish(EraContext& context);
-  // Nothing will come of it any more, here: whoever waits is told the truth. kSwitched: what was written is where the next
-  // era begins.
+  // Nothing will come of it any more, here: whoever waits is told the truth. kSwitched: what was written is in the next
+  // era, or is a late write.
   void Abandon(EraContext& context, EraRefusal refusal);
 
   // ---- for whoever leads the namespace's log: the members that a switch waits for, this node among them
@@ -319,7 +319,7 @@ class Era {
   // write until then.
   NodeSet Ahead(WallTime date, const ClockLimits& clock) const;
   NodeSet NotFenced() const;  // have not said yet that they take no writes any more
-  // What they hold together, for good once all are fenced.
+  // What they hold together, for good once all are fenced. This, `AllAgree`, `Differing` and `ToFetch` leave out absentees.
   VersionVector Cut() const;
   // Do not have exactly that in their maps, as far as they said.
   NodeSet NotAt(const VersionVector& cut) const;
@@ -342,6 +342,8 @@ class Era {
   OriginId own() const { return own_; }
   // The time by which reads hid expired keys in the last step; 0: none. It stands still while the era is fenced.
   std::uint64_t read_date_ms() const { return read_date_ms_; }
+  // Whether a write may still be appended to the own log.
+  bool is_preparing() const { return preparing_ > 0; }
   bool is_fenced() const { return fence_ != Index(); }
   bool based() const { return based_; }
   bool ready() const { return ready_; }
@@ -624,6 +626,8 @@ class Era {
   std::optional<Waiting> waiting_for_merge_;
   std::optional<Candidate> candidate_;
 
+  NodeSet absent_;        // ModeState::absent
+  bool has_cut_ = false;  // the era has ended, and the logs hold exactly its cut
   bool predrains_ = false;
   std::optional<Pace> pace_;
   Index fence_;  // of the namespace's log: no writes are taken since; 0 = they are

@@ -25,6 +25,11 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
                  [&](const EraHave& m) { OnHave(context, *peer, m); },
                  [&](const EraPull& m) { OnPull(*peer, m); },
                  [&](const EraAsk& m) { OnAsk(*peer, m); },
+                 [&](const EraEnded&) {
+                   if (waiting_for_merge_ && !have_.Covers(waiting_for_merge_->needs))
+                     context.out.needs_state = true;
+                   SOMETIMES(context.out.needs_state, "absentee.stopped_before_the_fence");
+                 },
              },
              message);
 }

@@ -14,6 +14,12 @@ void Era::OnMode(const ModeState& mode) {
   const bool fenced = mode.phase == Phase::kFenced || mode.phase == Phase::kDraining;
   const Index fence = fenced ? mode.fence : Index();
   const bool draining = mode.phase == Phase::kDraining;
+  absent_ = mode.absent;
+  if (fenced && !absent_.empty()) {
+    wanted_ = {};  // an absentee may have sent that snapshot
+    // An absentee's branch returns as late writes.
+    for (const NodeId node : absent_) forks_.RemovePeer(node);
+  }
   if (fence == fence_ && draining == draining_) return;
   const bool waits = std::any_of(pending_.begin(), pending_.end(), [](const Own& own) {
     return !own.answered && own.copies > kOneCopy;
@@ -48,6 +54,7 @@ void Era::Want(const VersionVector& entries) {
 }
 
 void Era::NoteClosed(Peer& peer) {
+  if (Contains(absent_, peer.node)) return;
   if (fence_ == Index() || peer.fence != fence_ || closed_.Covers(peer.closed)) return;
   closed_.Join(peer.closed);
   if (!have_.Covers(peer.closed)) AskFor(peer);
@@ -59,7 +66,7 @@ bool Era::Outruns(const EraContext& context) {
   const OriginSeq made = have_.Of(own_);
   OriginSeq slowest = made;
   for (const Peer& peer : peers_) {
-    if (peer.up) slowest = std::min(slowest, peer.have.Of(own_));
+    if (peer.up && !Contains(absent_, peer.node)) slowest = std::min(slowest, peer.have.Of(own_));
   }
   if (!pace_ || slowest < pace_->latest)  // another one is the slowest: it was away
     pace_ = {.written = made, .arrived = slowest, .latest = slowest, .latest_at = context.now};
@@ -134,7 +141,9 @@ NodeSet Era::NotFenced() const {
 
 VersionVector Era::Cut() const {
   VersionVector cut = have_;
-  for (const Peer& peer : peers_) cut.Join(peer.have);
+  for (const Peer& peer : peers_) {
+    if (!Contains(absent_, peer.node)) cut.Join(peer.have);
+  }
   return cut;
 }
 
@@ -148,8 +157,9 @@ NodeSet Era::NotAt(const VersionVector& cut) const {
 }
 
 bool Era::AllAgree() const {
-  return std::all_of(peers_.begin(), peers_.end(),
-                     [&](const Peer& peer) { return peer.have == have_; });
+  return std::all_of(peers_.begin(), peers_.end(), [&](const Peer& peer) {
+    return peer.have == have_ || Contains(absent_, peer.node);
+  });
 }
 
 namespace {
@@ -179,8 +189,10 @@ NodeId WitnessOf(NodeId node, NodeId rows_of) { return rows_of == NodeId() ? nod
 
 NodeSet Era::Differing(NodeId rows_of) const {
   std::vector<Seen> rows{{self_, WitnessOf(self_, rows_of), *rows_}};
-  for (const Peer& peer : peers_)
-    rows.push_back({peer.node, WitnessOf(peer.node, peer.rows_of), peer.rows});
+  for (const Peer& peer : peers_) {
+    if (!Contains(absent_, peer.node))
+      rows.push_back({peer.node, WitnessOf(peer.node, peer.rows_of), peer.rows});
+  }
   return OddOnes(rows, rows.size());
 }
 
@@ -251,12 +263,15 @@ void Era::NoteRows(std::optional<Digest> rows, Index applied) {
 std::uint64_t Era::ToFetch() const {
   const VersionVector all = Cut();
   std::uint64_t most = have_.MissingOf(all);
-  for (const Peer& peer : peers_) most = std::max(most, peer.have.MissingOf(all));
+  for (const Peer& peer : peers_) {
+    if (!Contains(absent_, peer.node)) most = std::max(most, peer.have.MissingOf(all));
+  }
   return most;
 }
 
 void Era::OnComplete(EraContext& context, Index index, const VersionVector& base,
                      std::optional<Digest> rows) {
+  has_cut_ = true;
   waiting_for_merge_ = Waiting{index, base, Stamp(), rows};
   CheckWaiting(context);
 }

@@ -274,8 +274,13 @@ void Era::Abandon(EraContext& context, EraRefusal refusal) {
     if (own.answered) continue;
     if (own.seq == OriginSeq()) {
       Refuse(context, own.request, refusal);
+    } else if (refusal == EraRefusal::kSwitched) {
+      // All participants hold the cut. A snapshot that ends the era does not tell who they were.
+      const bool has_copies = own.copies == kOneCopy ||
+                              (has_cut_ && (absent_.empty() || own.copies == kQuorumOfCopies));
+      Answer(context, own, has_copies ? EraRefusal::kNone : EraRefusal::kTimeout);
     } else {
-      Answer(context, own, refusal == EraRefusal::kSwitched ? EraRefusal::kNone : refusal);
+      Answer(context, own, refusal);
     }
   }
   pending_.clear();

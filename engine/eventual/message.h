@@ -76,7 +76,11 @@ struct EraAsk {
   std::uint64_t round = 0;
   friend bool operator==(const EraAsk&, const EraAsk&) = default;
 };
-using EraMessage = std::variant<EraEntries, EraHave, EraPull, EraAsk>;
+// The era has ended without the receiver, which can fetch no more of its entries. Needs cluster version 6.
+struct EraEnded {
+  friend bool operator==(const EraEnded&, const EraEnded&) = default;
+};
+using EraMessage = std::variant<EraEntries, EraHave, EraPull, EraAsk, EraEnded>;
 
 struct EraGossip {
   std::uint32_t era = 0;

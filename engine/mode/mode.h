@@ -12,6 +12,7 @@
 
 #include "engine/base/bytes.h"
 #include "engine/eventual/vector.h"
+#include "engine/raft/configuration.h"
 
 namespace quorate {
 
@@ -39,8 +40,11 @@ enum class GivenUp : std::uint8_t {  // stored: do not renumber
   kMemberAhead =
       8,  // a member's clock, or an entry that it holds, is ahead of its time, or it does not know the date
   kMembersChange = 9,  // who takes part is being changed; a switch is not begun meanwhile
+  // These need cluster version 6.
+  kNoMajority = 10,     // an absentee is no member, or the others are no majority of the voters
+  kAbsenteeLeads = 11,  // and could not transfer leadership
 };
-inline constexpr GivenUp kLastGivenUp = GivenUp::kMembersChange;
+inline constexpr GivenUp kLastGivenUp = GivenUp::kAbsenteeLeads;
 const char* NameOf(GivenUp why);
 
 struct ModeState {
@@ -53,6 +57,7 @@ struct ModeState {
   VersionVector cut = {};  // kDraining: what the next era begins with
   GivenUp given_up = GivenUp::kNot;
   NodeId blocked_by = {};  // whose fault that was; 0 = nobody's
+  NodeSet absent = {};     // the members that the running switch leaves out
   friend bool operator==(const ModeState&, const ModeState&) = default;
 };
 
@@ -71,5 +76,8 @@ void Encode(const ModeState& state, Encoder& encoder);
 // Fail the decoder for bytes that `Encode` would not have written.
 Mode DecodeMode(Decoder& decoder);
 ModeState DecodeModeState(Decoder& decoder);
+
+void EncodeNodes(const NodeSet& nodes, Encoder& encoder);
+NodeSet DecodeNodes(Decoder& decoder);
 
 }  // namespace quorate

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/base/time.h"
-#include "engine/mode/mode.h"
+#include "engine/mode/switch.h"
 
 namespace quorate {
 
@@ -29,6 +29,12 @@ struct SwitchOutlook {
   // many entries.
   unsigned round_trips = 0;
   std::uint64_t to_fetch = 0;
+  // The rest needs cluster version 6. Below it, `voters` is empty.
+  NodeSet voters = {};
+  NodeSet learners = {};
+  NodeSet away = {};     // unreachable; a switch back to strong would have to leave them out
+  NodeSet debtors = {};  // may still hold late writes
+  SwitchGuards guards = {};
   friend bool operator==(const SwitchOutlook&, const SwitchOutlook&) = default;
 };
 

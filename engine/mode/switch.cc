@@ -31,6 +31,12 @@ constexpr std::array kTransitions = {
                    Phase::kSteady},
     ModeTransition{Mode::kEventual, Phase::kDraining, ModeEvent::kAskEventual, Mode::kEventual,
                    Phase::kSteady},
+    ModeTransition{Mode::kEventual, Phase::kPredrain, ModeEvent::kOtherAbsentees, Mode::kEventual,
+                   Phase::kPredrain},
+    ModeTransition{Mode::kEventual, Phase::kFenced, ModeEvent::kOtherAbsentees, Mode::kEventual,
+                   Phase::kPredrain},
+    ModeTransition{Mode::kEventual, Phase::kDraining, ModeEvent::kOtherAbsentees, Mode::kEventual,
+                   Phase::kPredrain},
 };
 
 const ModeTransition* Find(const ModeState& state, ModeEvent on) {
@@ -49,6 +55,7 @@ ModeState Go(const ModeTransition& along, const ModeState& state) {
   if (next.phase != Phase::kSteady) {
     next.change = state.change;
     next.fence = state.fence;
+    next.absent = state.absent;
   }
   return next;
 }
@@ -65,6 +72,22 @@ ModeEvent EventOf(StepKind kind) {
       return ModeEvent::kAbort;
   }
   UNREACHABLE("a step's kind was checked when it was decoded");
+}
+
+SwitchReply BeginSwitchToStrong(const SwitchMode& request, Index index, const ModeState& state,
+                                const SwitchGuards& guards) {
+  if (!request.absent.empty()) {
+    if (guards.has_history) return {SwitchStatus::kHasHistory, state};
+    if (guards.is_late_list_full) return {SwitchStatus::kLateListFull, state};
+  }
+  const ModeTransition* along = Find(
+      state, state.phase == Phase::kSteady ? ModeEvent::kAskStrong : ModeEvent::kOtherAbsentees);
+  INVARIANT(along != nullptr);
+  ModeState next = Go(*along, state);
+  next.change = index;
+  next.fence = Index();
+  next.absent = request.absent;
+  return {SwitchStatus::kUnderWay, std::move(next)};
 }
 
 }  // namespace
@@ -85,8 +108,34 @@ const char* NameOf(ModeEvent event) {
       return "complete";
     case ModeEvent::kAbort:
       return "abort";
+    case ModeEvent::kOtherAbsentees:
+      return "other absentees";
   }
   UNREACHABLE("event");
+}
+
+const char* RefusalText(SwitchStatus status) {
+  switch (status) {
+    case SwitchStatus::kSwitched:
+    case SwitchStatus::kOtherEpoch:
+    case SwitchStatus::kUnderWay:
+      return "";
+    case SwitchStatus::kAwaitsLateWrites:
+      return "a member may still hold late writes, which an eventual namespace only lists; deny "
+             "fallback and wait for them, or force the switch";
+    case SwitchStatus::kHasHistory:
+      return "a namespace with a history cannot switch without a member; wait for the member, or "
+             "remove it";
+    case SwitchStatus::kLateListFull:
+      return "the list of late writes is full; review and clear it first";
+    case SwitchStatus::kOldVersion:
+      return "this needs cluster version 6; upgrade all members first";
+    case SwitchStatus::kNotAMember:
+      return "a node to leave out is not a member of the namespace";
+    case SwitchStatus::kNoMajority:
+      return "the remaining members are not a majority of the voters; leave out fewer";
+  }
+  UNREACHABLE("switch status");
 }
 
 std::string Encode(const SwitchMode& request) {
@@ -94,15 +143,23 @@ std::string Encode(const SwitchMode& request) {
   Encoder encoder(out);
   encoder.U8(static_cast<std::uint8_t>(request.to));
   encoder.U32(request.epoch);
+  if (!request.needs_version6()) return out;
+  EncodeNodes(request.absent, encoder);
+  encoder.U8(request.force ? 1 : 0);
   return out;
 }
 
 std::optional<SwitchMode> DecodeSwitchMode(std::string_view bytes) {
   Decoder decoder(bytes);
-  const Mode to = DecodeMode(decoder);
-  const std::uint32_t epoch = decoder.U32();
+  SwitchMode request{.to = DecodeMode(decoder), .epoch = decoder.U32()};
+  if (decoder.left() > 0) {
+    request.absent = DecodeNodes(decoder);
+    const std::uint8_t force = decoder.U8();
+    request.force = force == 1;
+    if (force > 1 || !request.needs_version6()) return std::nullopt;
+  }
   if (!decoder.done()) return std::nullopt;
-  return SwitchMode{to, epoch};
+  return request;
 }
 
 std::string Encode(const SwitchReply& reply) {
@@ -118,7 +175,7 @@ std::optional<SwitchReply> DecodeSwitchReply(std::string_view bytes) {
   const std::uint8_t status = decoder.U8();
   ModeState now = DecodeModeState(decoder);
   const bool known = status >= static_cast<std::uint8_t>(SwitchStatus::kSwitched) &&
-                     status <= static_cast<std::uint8_t>(SwitchStatus::kUnderWay);
+                     status <= static_cast<std::uint8_t>(SwitchStatus::kNoMajority);
   if (!decoder.done() || !known) return std::nullopt;
   return SwitchReply{static_cast<SwitchStatus>(status), std::move(now)};
 }
@@ -133,6 +190,10 @@ std::string Encode(const SwitchStep& step) {
   encoder.U32(step.blocked_by.value());
   encoder.Varint(step.date_ms);
   encoder.U64(step.rows.value);
+  for (const OriginEnd& end : step.ends) {
+    encoder.U64(end.place.stamp.value());
+    encoder.U64(end.place.chain.value);
+  }
   return out;
 }
 
@@ -146,6 +207,10 @@ std::optional<SwitchStep> DecodeSwitchStep(std::string_view bytes) {
   step.blocked_by = NodeId(decoder.U32());
   step.date_ms = decoder.Varint();
   step.rows = Digest{decoder.U64()};
+  if (decoder.left() > 0) {
+    for (const OriginAt& at : step.upto.origins())
+      step.ends.push_back({at.origin, {at.seq, Stamp(decoder.U64()), Digest{decoder.U64()}}});
+  }
   const bool known = kind >= static_cast<std::uint8_t>(StepKind::kFence) &&
                      kind <= static_cast<std::uint8_t>(StepKind::kAbort) &&
                      why >= static_cast<std::uint8_t>(GivenUp::kNot) &&
@@ -156,22 +221,26 @@ std::optional<SwitchStep> DecodeSwitchStep(std::string_view bytes) {
   return step;
 }
 
-SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& state) {
+SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& state,
+                   const SwitchGuards& guards) {
   // Only a request to end that epoch can have led here: this one, or another one that wanted the same. A switch to strong
   // goes through three epochs, any other one through one.
   const std::uint32_t through = state.epoch - request.epoch;
   const bool back = request.to == Mode::kStrong;
   const std::uint32_t begun = state.phase == Phase::kPredrain ? 1 : 2;
-  if (state.phase != Phase::kSteady && back && through <= begun)
+  const bool joins = back && (request.absent.empty() || request.absent == state.absent);
+  if (state.phase != Phase::kSteady && joins && through <= begun)
     return {SwitchStatus::kUnderWay, state};
   if (state.mode == request.to && state.phase == Phase::kSteady && through <= (back ? 3 : 1))
     return {SwitchStatus::kSwitched, state};
   if (through != 0) return {SwitchStatus::kOtherEpoch, state};
-  const ModeTransition* along = Find(state, back ? ModeEvent::kAskStrong : ModeEvent::kAskEventual);
+  if (back) return BeginSwitchToStrong(request, index, state, guards);
+  if (state.mode == Mode::kStrong && guards.awaits_late_writes && !request.force)
+    return {SwitchStatus::kAwaitsLateWrites, state};
+  const ModeTransition* along = Find(state, ModeEvent::kAskEventual);
   INVARIANT(along != nullptr);
-  SwitchReply reply{back ? SwitchStatus::kUnderWay : SwitchStatus::kSwitched, Go(*along, state)};
-  if (back) reply.now.change = index;
-  if (!back && state.mode == Mode::kEventual) reply.now.given_up = GivenUp::kByOrder;
+  SwitchReply reply{SwitchStatus::kSwitched, Go(*along, state)};
+  if (state.mode == Mode::kEventual) reply.now.given_up = GivenUp::kByOrder;
   return reply;
 }
 
@@ -186,6 +255,21 @@ ModeState Follow(const SwitchStep& step, Index index, const ModeState& state) {
     next.blocked_by = step.blocked_by;
   }
   return next;
+}
+
+// Every quorum write is on a majority of the voters, and so on one of those that remain.
+std::optional<SwitchStatus> CheckAbsentees(const NodeSet& absent, const NodeSet& voters,
+                                           const NodeSet& learners) {
+  std::size_t remaining = voters.size();
+  for (const NodeId node : absent) {
+    if (Contains(voters, node)) {
+      --remaining;
+    } else if (!Contains(learners, node)) {
+      return SwitchStatus::kNotAMember;
+    }
+  }
+  if (2 * remaining <= voters.size()) return SwitchStatus::kNoMajority;
+  return std::nullopt;
 }
 
 }  // namespace quorate

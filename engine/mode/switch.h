@@ -7,6 +7,7 @@
 //     strong → eventual: the request itself.
 //     eventual → strong: request → Fence → (Cut) → Complete; Abort at any time before Complete.
 //   Asking for the mode that the namespace is about to leave ends a switch that is under way.
+//   A switch to strong may leave out members, the *absentees*. Naming others than the running switch does restarts it.
 // Stored and sent: do not change the layouts. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
 #include <cstdint>
@@ -14,7 +15,9 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "engine/eventual/origin_log.h"
 #include "engine/mode/mode.h"
 
 namespace quorate {
@@ -22,6 +25,9 @@ namespace quorate {
 struct SwitchMode {
   Mode to = Mode::kEventual;
   std::uint32_t epoch = 0;  // that is to end
+  NodeSet absent = {};      // counts only in a switch to strong
+  bool force = false;       // switch to eventual although late writes are outstanding
+  bool needs_version6() const { return force || !absent.empty(); }
   friend bool operator==(const SwitchMode&, const SwitchMode&) = default;
 };
 
@@ -29,7 +35,27 @@ enum class SwitchStatus : std::uint8_t {  // stored: do not renumber
   kSwitched = 1,                          // by this request, or by another one for the same
   kOtherEpoch = 2,                        // it is not, or no more, the one that was named
   kUnderWay = 3,
+  // Refusals, which change nothing.
+  kAwaitsLateWrites = 4,
+  kHasHistory = 5,
+  kLateListFull = 6,
+  // These are found before the request is logged (engine/inspection.h).
+  kOldVersion = 7,
+  kNotAMember = 8,
+  kNoMajority = 9,
 };
+inline bool IsRefusal(SwitchStatus status) { return status > SwitchStatus::kUnderWay; }
+// For users. Empty if it is no refusal.
+const char* RefusalText(SwitchStatus status);
+
+// The state of a namespace, besides its mode, that can refuse a switch.
+struct SwitchGuards {
+  bool awaits_late_writes = false;
+  bool has_history = false;
+  bool is_late_list_full = false;
+  friend bool operator==(const SwitchGuards&, const SwitchGuards&) = default;
+};
+
 struct SwitchReply {
   SwitchStatus status = SwitchStatus::kSwitched;
   ModeState now;
@@ -42,6 +68,11 @@ enum class StepKind : std::uint8_t {  // stored: do not renumber
   kComplete = 3,                      // the next era begins with the merge of `upto`
   kAbort = 4,                         // the era goes on
 };
+struct OriginEnd {
+  OriginId origin;
+  OriginPlace place;
+  friend bool operator==(const OriginEnd&, const OriginEnd&) = default;
+};
 struct SwitchStep {
   StepKind kind = StepKind::kFence;
   Index change;                 // of the request that it belongs to; of another one it does nothing
@@ -50,6 +81,8 @@ struct SwitchStep {
   NodeId blocked_by = {};       // kAbort
   std::uint64_t date_ms = 0;    // kComplete: rows that were to be over by then are, for good
   Digest rows = {};             // kComplete: of all that the next era begins with
+  // kComplete with absentees: one for each origin of `upto`, in its order. Their digests identify the branch of a forked log.
+  std::vector<OriginEnd> ends = {};
   friend bool operator==(const SwitchStep&, const SwitchStep&) = default;
 };
 
@@ -62,7 +95,15 @@ std::optional<SwitchStep> DecodeSwitchStep(std::string_view bytes);
 
 // ---- the table -----------------------------------------------------------------------------------------
 
-enum class ModeEvent : std::uint8_t { kAskEventual, kAskStrong, kFence, kCut, kComplete, kAbort };
+enum class ModeEvent : std::uint8_t {
+  kAskEventual,
+  kAskStrong,
+  kFence,
+  kCut,
+  kComplete,
+  kAbort,
+  kOtherAbsentees
+};
 const char* NameOf(ModeEvent event);
 
 struct ModeTransition {
@@ -76,8 +117,13 @@ struct ModeTransition {
 std::span<const ModeTransition> ModeTransitions();
 
 // What the request of the entry at `index` does to a namespace that is in this state.
-SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& state);
+SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& state,
+                   const SwitchGuards& guards = {});
 // And what a step does. Requires of kComplete: the state is the merge of exactly `upto`.
 ModeState Follow(const SwitchStep& step, Index index, const ModeState& state);
+
+// kNotAMember or kNoMajority, if a switch cannot leave out these nodes.
+std::optional<SwitchStatus> CheckAbsentees(const NodeSet& absent, const NodeSet& voters,
+                                           const NodeSet& learners);
 
 }  // namespace quorate

@@ -101,6 +101,7 @@ std::string Show(const EraMessage& message) {
                         },
                         [](const EraPull& m) { return absl::StrCat(" pull=", Render(m.have)); },
                         [](const EraAsk& m) { return absl::StrCat(" ask=", m.round); },
+                        [](const EraEnded&) { return std::string(" ended"); },
                     },
                     message);
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/replica/absence.h"
+
 namespace quorate {
 namespace {
 
@@ -175,8 +177,10 @@ void EraTable::FollowOrigins(const ReplicaContext& context) {
 
 void EraTable::OnGossip(ReplicaContext& context, NodeId from, GroupId group,
                         const EraGossip& gossip) {
-  const Raft* raft = context.groups.Find(group);
+  Raft* raft = context.groups.Find(group);
   if (raft == nullptr) return context.step.out.Drop(DropReason::kUnknownGroup);
+  if (absence::IsIgnored(*raft, from, gossip)) return context.step.out.Drop(DropReason::kWrongMode);
+  absence::OnGossip(context, *raft, from, gossip);
   EraSlot* slot = Find({group, gossip.era});
   SOMETIMES(gossip.era < raft->mode().era && std::holds_alternative<EraEntries>(gossip.message),
             "mode.entry_of_a_former_era");

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/mode/switch.h"
+#include "engine/replica/absence.h"
 
 namespace quorate {
 namespace {
@@ -190,6 +191,8 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
     SOMETIMES(raft->commit() > waiting.index, "mode.step_followed_late");
     if (step && Follow(*step, waiting.index, raft->mode()).era != raft->mode().era) {
       return wait_for(step->upto, [&](Era& era, EraContext& in) {
+        in.out.needs_state = absence::IsOutsideCut(*raft, era, *step);
+        if (in.out.needs_state) return;
         era.OnComplete(in, waiting.index, step->upto,
                        is_alone() ? std::nullopt : std::optional(step->rows));
       });
@@ -286,6 +289,8 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   const VersionVector& merged = incoming.name.merged;
   const Era::Goes goes = slot->era.GoesOnBehind(merged);
   if (goes == Era::Goes::kNotYet) {
+    if (!absence::MayFetchForSnapshot(context.step, *raft))
+      return raft->RefuseWaitingState(context.step);
     if (slot->era.wanted() == merged) return;
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
   }

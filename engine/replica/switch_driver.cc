@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/mode/switch.h"
+#include "engine/replica/absence.h"
 
 namespace quorate {
 namespace {
@@ -16,14 +17,15 @@ constexpr std::int64_t kSyncsWhileFenced = 10;
 struct SwitchPlan {
   SwitchStep step;
   std::vector<SwitchBlocker> blockers;
+  NodeSet absent;
 
-  // Keeps only the first reason for each member.
+  // Keeps only the first reason for each member, and none for an absentee.
   void Block(GivenUp why, const NodeSet& members) {
     for (const NodeId member : members) {
       const bool known =
           std::any_of(blockers.begin(), blockers.end(),
                       [&](const SwitchBlocker& blocker) { return blocker.member == member; });
-      if (!known) blockers.push_back({why, member});
+      if (!known && !Contains(absent, member)) blockers.push_back({why, member});
     }
   }
 };
@@ -55,7 +57,8 @@ void AddCatchUpBlockers(const ReplicaView& view, Now now, const ModeState& mode,
   const EraOptions& options = view.options.era;
   const WallTime date = view.clock.DateAt(now);
   const Duration longest_wait = options.clock.bound + options.predrain_most / 2;
-  const NodeSet far_ahead = era.HoldersAfter({date.ns + longest_wait.ns});
+  NodeSet far_ahead = era.HoldersAfter({date.ns + longest_wait.ns});
+  for (const NodeId node : mode.absent) Remove(far_ahead, node);
   // A lag is measured against this node, so it says nothing if either side holds such entries.
   NodeSet behind;
   if (!Contains(far_ahead, view.self())) behind = era.Behind(options.predrain_lag, mode.change);
@@ -65,12 +68,37 @@ void AddCatchUpBlockers(const ReplicaView& view, Now now, const ModeState& mode,
   if (far_ahead.empty()) next.Block(GivenUp::kMemberAhead, era.Ahead(date, options.clock));
 }
 
+// The configuration cannot change during a switch.
+std::optional<SwitchBlocker> AbsenteeBlocker(const Raft& raft) {
+  const NodeSet& absent = raft.mode().absent;
+  const Configuration& members = raft.configuration();
+  if (CheckAbsentees(absent, members.incoming, members.learners))
+    return SwitchBlocker{GivenUp::kNoMajority, NodeId()};
+  if (Contains(absent, raft.self())) return SwitchBlocker{GivenUp::kAbsenteeLeads, raft.self()};
+  return std::nullopt;
+}
+
+// A transfer pauses the log, so one that has failed is not repeated at once.
+void TransferToParticipant(ReplicaContext& context, Raft& raft) {
+  SOMETIMES(true, "absentee.leads");
+  if (context.step.now.mono < raft.leadership()->failed_until) return;
+  for (const NodeId voter : raft.configuration().incoming) {
+    if (!Contains(raft.mode().absent, voter) && raft.StartTransfer(context.step, voter))
+      return context.groups.Touch(raft.group());
+  }
+}
+
 // The next step of a switch to strong, and the members that block it.
 SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
   const Options& options = view.options;
   const ModeState& mode = raft.mode();
   SwitchPlan next;
   next.step.change = mode.change;
+  next.absent = mode.absent;
+  if (const std::optional<SwitchBlocker> blocker = AbsenteeBlocker(raft)) {
+    next.blockers.push_back(*blocker);
+    return next;
+  }
   if (mode.phase == Phase::kSteady || mode.phase == Phase::kPredrain) {
     next.step.kind = StepKind::kFence;
     next.Block(GivenUp::kDiffers, era.Damaged(raft.rows_of()));
@@ -86,7 +114,10 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
   if (raft.acts_since() > view.durable) next.Block(GivenUp::kNotFenced, {view.self()});
   if (!next.blockers.empty()) return next;
   next.step.upto = mode.phase == Phase::kDraining ? mode.cut : era.Cut();
-  if (const NodeSet missing = era.NotAt(next.step.upto); missing.empty()) {
+  NodeSet missing = era.NotAt(next.step.upto);
+  for (const NodeId node : mode.absent) Remove(missing, node);
+  if (missing.empty()) {
+    if (!mode.absent.empty()) next.step.ends = absence::EndsOf(era);
     next.step.rows = era.Rows();
     next.Block(GivenUp::kDiffers, era.Differing(raft.rows_of()));
     AddSwitchTime(view, now, next);
@@ -107,6 +138,16 @@ NodeSet TooSlowToDrain(const ReplicaView& view, const NodeSet& members, Duration
     if (link.sync_time > limit && Contains(members, link.node)) Insert(slow, link.node);
   }
   return slow;
+}
+
+void AddMembersAndDebts(const ReplicaView& view, Now now, const Raft& raft,
+                        SwitchOutlook& outlook) {
+  outlook.voters = raft.configuration().incoming;
+  outlook.learners = raft.configuration().learners;
+  outlook.away = OutOfTouch(raft, now.mono, view.options.election_timeout_max);
+  for (const Progress& peer : raft.leadership()->peers) {
+    if (view.peers.SessionOf(peer.node) == LinkSession()) Insert(outlook.away, peer.node);
+  }
 }
 
 Duration PhaseTimeout(const Options& options, Phase phase) {
@@ -170,6 +211,9 @@ bool SwitchDriver::Track(const ReplicaContext& context, GroupId group) {
 MonoTime SwitchDriver::AbortAt(const Options& options, const Switch& current, Phase phase,
                                const SwitchBlocker& blocker) {
   const MonoTime until = current.since + PhaseTimeout(options, phase);
+  if (blocker.why == GivenUp::kNoMajority) return current.since;
+  if (blocker.why == GivenUp::kAbsenteeLeads)
+    return std::min(until, current.since + options.era.fenced_most);
   if (blocker.why == GivenUp::kDiffers)
     return phase == Phase::kPredrain ? std::min(until, current.since + options.era.fenced_most)
                                      : current.since;
@@ -196,6 +240,7 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
     SOMETIMES(blocker.why == GivenUp::kMemberAhead, "mode.member_ahead_of_time");
     current.away_since = away ? std::min(current.away_since, now) : kNever;
     due = now >= AbortAt(options, current, mode.phase, blocker);
+    if (!due && blocker.why == GivenUp::kAbsenteeLeads) TransferToParticipant(context, raft);
     next.step = {.kind = StepKind::kAbort,
                  .change = mode.change,
                  .upto = {},
@@ -217,6 +262,7 @@ std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, cons
   // Until then, an earlier leader may have committed later steps.
   if (raft->applied() < raft->leadership()->barrier) return std::nullopt;
   SwitchOutlook outlook{.now = raft->mode()};
+  if (view.catalogue.version() >= kClusterVersion6) AddMembersAndDebts(view, now, *raft, outlook);
   if (outlook.now.phase == Phase::kSteady && !raft->MaySwitchMode())
     outlook.blockers.push_back({GivenUp::kMembersChange, NodeId()});
   if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry

@@ -72,8 +72,12 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
     return Refusal::kMalformed;
   if (request.group == kEveryGroup) return Refusal::kMalformed;
   if (request.payload.size() > MaxPayloadBytes(request, options.kv)) return Refusal::kTooBig;
-  if (request.kind == RequestKind::kSwitchMode && !DecodeSwitchMode(request.payload.bytes()))
-    return Refusal::kMalformed;
+  if (request.kind == RequestKind::kSwitchMode) {
+    const std::optional<SwitchMode> wanted = DecodeSwitchMode(request.payload.bytes());
+    if (!wanted) return Refusal::kMalformed;
+    if (wanted->needs_version6() && context.step.version < kClusterVersion6)
+      return Refusal::kBehind;
+  }
   if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))
     return Refusal::kMalformed;
   if (request.kind == RequestKind::kCatalogue && PutsQuorumAtRisk(context, request)) {

@@ -58,6 +58,11 @@ bool Expiries::IsOverdue(GroupId group, std::uint64_t time_ms) const {
 
 void Expiries::SetHasHistory(GroupId group) { logged_[group].has_history = true; }
 
+bool Expiries::HasHistory(GroupId group) const {
+  const auto found = logged_.find(group);
+  return found != logged_.end() && found->second.has_history;
+}
+
 PersistSeq Expiries::WriteOf(GroupId group) const {
   const auto found = logged_.find(group);
   return found == logged_.end() ? PersistSeq() : found->second.write;

@@ -27,6 +27,7 @@ class Expiries {
   bool IsOverdue(GroupId group, std::uint64_t time_ms) const;
 
   void SetHasHistory(GroupId group);
+  bool HasHistory(GroupId group) const;
 
   // The write after which a restart replays the group's last Expire entry; 0: none is needed.
   void SetWrite(GroupId group, PersistSeq write) { logged_[group].write = write; }

@@ -58,6 +58,7 @@ enum class EraTag : std::uint8_t {
   kHaveWithFloor = 5,
   kHaveWithTips = 6,
   kHaveWithProgress = 9,
+  kEnded = 10,
 };
 
 class WireEncoder : public Encoder {
@@ -483,6 +484,7 @@ void Put(WireEncoder& out, const EraGossip& m) {
                  [&](const EraHave& h) { tagged(TagOf(h), h); },
                  [&](const EraPull& p) { tagged(EraTag::kPull, p); },
                  [&](const EraAsk& a) { tagged(EraTag::kAsk, a); },
+                 [&](const EraEnded&) { Put(out, EraTag::kEnded); },
              },
              m.message);
 }
@@ -510,6 +512,9 @@ void Get(Decoder& in, EraGossip& m) {
       return Get(in, m.message.emplace<EraPull>());
     case EraTag::kAsk:
       return Get(in, m.message.emplace<EraAsk>());
+    case EraTag::kEnded:
+      m.message = EraEnded{};
+      return;
   }
   in.Fail();
 }

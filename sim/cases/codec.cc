@@ -74,6 +74,8 @@ bool IsKnown(GivenUp why) {
     case GivenUp::kDiffers:
     case GivenUp::kMemberAhead:
     case GivenUp::kMembersChange:
+    case GivenUp::kNoMajority:
+    case GivenUp::kAbsenteeLeads:
       return true;
   }
   return false;
@@ -140,6 +142,11 @@ class Writer {
   // In one byte, which without `second` is that of a bool.
   void Flags(bool first, bool second) {
     out_.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
+  }
+  // The enum's highest bit tells whether the list follows.
+  void EnumAndList(auto value, const List auto& list) {
+    out_.U8(static_cast<std::uint8_t>(static_cast<unsigned>(value) | (list.empty() ? 0U : 0x80U)));
+    if (!list.empty()) Put(list);
   }
 
  private:
@@ -215,6 +222,13 @@ class Reader {
     first = (flags & 1) != 0;
     second = (flags & 2) != 0;
     Require(flags < 4);
+  }
+  template <class Enum>
+  void EnumAndList(Enum& value, List auto& list) {
+    const std::uint8_t byte = in_.U8();
+    value = static_cast<Enum>(byte & 0x7f);
+    if (byte >= 0x80) Get(list);
+    Require(IsKnown(value) && list.empty() == (byte < 0x80));
   }
   bool done() const { return in_.done(); }
 

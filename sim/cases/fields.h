@@ -64,7 +64,12 @@ QUORATE_FIELDS(Prepared, group, era, stamp, writes, reply, ok, over_quota)
 QUORATE_FIELDS(WasteEnd, deleted, over)
 QUORATE_FIELDS(WasteFound, group, era, upto, end, ok)
 QUORATE_FIELDS(Merged, group, era, origin, upto, ok, generation, rows, next_expiry_ms)
-QUORATE_FIELDS(ModeState, mode, era, epoch, phase, change, fence, cut, given_up, blocked_by)
+void Fields(auto& io, Is<ModeState> auto& x) {
+  auto& [mode, era, epoch, phase, change, fence, cut, given_up, blocked_by, absent] = x;
+  io(mode, era, epoch);
+  io.EnumAndList(phase, absent);
+  io(change, fence, cut, given_up, blocked_by);
+}
 QUORATE_FIELDS(ApplyResult, index, took_effect, reply)
 // At the end of a value. Returns whether it is there.
 bool LateIfAny(auto& io, auto& late) {

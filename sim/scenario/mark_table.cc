@@ -9,6 +9,12 @@ namespace quorate::sim {
 
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
+      {"absentee.at_the_cut", "an absentee held exactly the cut, and needed no snapshot"},
+      {"absentee.leads", "the leader was an absentee of the switch"},
+      {"absentee.outside_the_cut",
+       "an absentee stopped at the end of the era, and requested a snapshot"},
+      {"absentee.stopped_before_the_fence",
+       "an absentee waited for entries of an era that had ended"},
       {"buffer.crashed_during_flush",
        "a node crashed after its write buffer had written rows to the disk, but before their sync"},
       {"buffer.read_outdated",

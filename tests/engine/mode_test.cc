@@ -47,6 +47,8 @@ ModeState Take(const ModeState& state, ModeEvent event) {
       return step(StepKind::kComplete);
     case ModeEvent::kAbort:
       return step(StepKind::kAbort);
+    case ModeEvent::kOtherAbsentees:
+      return Decide({Mode::kStrong, state.epoch, {NodeId(3)}}, kNow, state).now;
   }
   return state;
 }

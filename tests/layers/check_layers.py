@@ -28,7 +28,7 @@ DATA_LAYERS = ['rows', 'history', 'kv']
 REPLICA_PARTS = {
     'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'write_tracker'],
     'digest': ['digest_exchange', 'digest_tally'],
-    'era': ['era_output', 'era_slot', 'era_table', 'mode_tracker'],
+    'era': ['absence', 'era_output', 'era_slot', 'era_table', 'mode_tracker'],
     'expiry': ['expiry_driver'],
     'status': ['status'],
     'switch': ['switch_driver'],

@@ -1,0 +1,60 @@
+#include "engine/replica/absence.h"
+
+namespace quorate::absence {
+namespace {
+
+bool IsFencedParticipant(const ModeState& mode, NodeId node) {
+  return mode.fence != Index() && !mode.absent.empty() && !Contains(mode.absent, node);
+}
+
+}  // namespace
+
+std::vector<OriginEnd> EndsOf(const Era& era) {
+  std::vector<OriginEnd> ends;
+  for (const OriginAt& at : era.have().origins())
+    ends.push_back({at.origin, era.logs().at(at.origin).last()});
+  return ends;
+}
+
+bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete) {
+  if (raft.mode().absent.empty()) return false;
+  const bool is_outside = era.is_preparing() || EndsOf(era) != complete.ends;
+  SOMETIMES(is_outside, "absentee.outside_the_cut");
+  SOMETIMES(!is_outside && Contains(raft.mode().absent, raft.self()), "absentee.at_the_cut");
+  return is_outside;
+}
+
+bool MayFetchForSnapshot(const StepContext& step, const Raft& raft) {
+  const Incoming& incoming = *raft.incoming();
+  // An older snapshot does not show the fence that this node may have reported.
+  if (step.version >= kClusterVersion6 && incoming.name.entry.index < raft.LeastUsableState())
+    return false;
+  if (!IsFencedParticipant(incoming.mode, raft.self())) return true;
+  // A state that was rebuilt here may have an absentee's rows.
+  return incoming.from != raft.self() && IsFencedParticipant(incoming.mode, incoming.from);
+}
+
+// A participant that found a fork could give up the branch that it has reported for the cut. One that awaits a snapshot has
+// no state to lose, and may get it from an absentee after an abort.
+bool IsIgnored(const Raft& raft, NodeId from, const EraGossip& gossip) {
+  const ModeState& mode = raft.mode();
+  return IsFencedParticipant(mode, raft.self()) && Contains(mode.absent, from) &&
+         gossip.era == mode.era && !raft.needs_state() && !raft.incoming() &&
+         (std::holds_alternative<EraEntries>(gossip.message) ||
+          std::holds_alternative<EraHave>(gossip.message));
+}
+
+void OnGossip(ReplicaContext& context, Raft& raft, NodeId from, const EraGossip& gossip) {
+  if (std::holds_alternative<EraEnded>(gossip.message)) {
+    const std::optional<Incoming>& incoming = raft.incoming();
+    if (incoming && incoming->mode.era == gossip.era && incoming->phase == InstallPhase::kWaiting)
+      raft.RefuseWaitingState(context.step);
+    return;
+  }
+  if (gossip.era >= raft.mode().era || context.step.version < kClusterVersion6) return;
+  const auto* const report = std::get_if<EraHave>(&gossip.message);
+  if (report != nullptr && report->fence == Index())
+    raft.Send(context.step, from, EraGossip{gossip.era, EraEnded{}}, raft.acts_since());
+}
+
+}  // namespace quorate::absence
