@@ -28,6 +28,8 @@ constexpr std::size_t kSmallFilesToMerge = 64;
 constexpr std::uint64_t kMaxTidiedBytes = kSmallFilesToMerge * kSmallFileBytes;
 // Each file costs a sync, so beyond this many in one compaction, small namespaces share files.
 constexpr std::size_t kMaxSmallOutputs = 32;
+// A smaller store is cheap to rewrite as a whole.
+constexpr std::uint64_t kMinStoreBytesToSeparate = std::uint64_t{16} << 20;
 
 // It differs between the rows and the changes of a space.
 std::string_view SpacePrefixOf(std::string_view key) {
@@ -40,14 +42,13 @@ class RunPartitioner final : public rocksdb::SstPartitioner {
   const char* Name() const override { return "RunPartitioner"; }
   rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
     const std::string_view key = request.current_user_key->ToStringView();
-    if (SpacePrefixOf(key) != SpacePrefixOf(request.prev_user_key->ToStringView())) {
+    const std::string_view previous = request.prev_user_key->ToStringView();
+    const std::string_view run = ChangeRunOf(key);
+    if (SpacePrefixOf(key) != SpacePrefixOf(previous) || !previous.starts_with(run)) {
       const bool is_small = request.current_output_file_size < kMinRunFileBytes;
       if (!is_small || ++small_files_ <= kMaxSmallOutputs) return rocksdb::kRequired;
     }
-    const std::string_view run = ChangeRunOf(key);
-    if (run.empty()) return rocksdb::kNotRequired;
-    const bool continues = request.prev_user_key->ToStringView().starts_with(run);
-    return request.current_output_file_size >= (continues ? kMaxRunFileBytes : kMinRunFileBytes)
+    return !run.empty() && request.current_output_file_size >= kMaxRunFileBytes
                ? rocksdb::kRequired
                : rocksdb::kNotRequired;
   }
@@ -71,7 +72,8 @@ class RunPartitionerFactory final : public rocksdb::SstPartitionerFactory {
 // Adds the boundaries for rows that come in key order.
 class RunCutter {
  public:
-  explicit RunCutter(std::set<std::string>& boundaries) : boundaries_(boundaries) {}
+  RunCutter(std::set<std::string>& boundaries, std::uint64_t min_file_bytes)
+      : boundaries_(boundaries), min_file_bytes_(min_file_bytes) {}
 
   void Add(std::string_view key, std::size_t bytes) {
     if (run_.empty() || !key.starts_with(run_)) {
@@ -90,7 +92,7 @@ class RunCutter {
     run_bytes_ += key.size() + bytes;
   }
   void EndRun() {
-    if (run_bytes_ >= kMinRunFileBytes)
+    if (run_bytes_ > 0 && run_bytes_ >= min_file_bytes_)
       boundaries_.insert({std::string(first_), AfterPrefix(std::string(run_))});
     run_bytes_ = cut_at_ = 0;
   }
@@ -116,6 +118,7 @@ class RunCutter {
   }
 
   std::set<std::string>& boundaries_;
+  const std::uint64_t min_file_bytes_;
   std::map<std::string_view, std::vector<std::string_view>> span_starts_;  // by space
   std::string_view last_span_;
   std::string_view run_;
@@ -147,9 +150,24 @@ bool MayDeleteFiles(const std::vector<LiveFile>& files, const std::string& from,
 
 }  // namespace
 
+bool SeparatesEveryRun(rocksdb::DB& db, const KvBatch& batch) {
+  std::set<std::string_view> runs;
+  std::string_view last;
+  for (const KvChange& change : batch) {
+    const std::string_view key = FirstKeyOf(change);
+    if (IsChangeKey(key) && (last.empty() || !key.starts_with(last)))
+      runs.insert(last = ChangeRunOf(key));
+  }
+  std::uint64_t stored = 0;
+  return !runs.empty() && runs.size() <= kMaxSmallOutputs &&
+         db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored) &&
+         stored >= kMinStoreBytesToSeparate;
+}
+
 std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch) {
   std::set<std::string> boundaries;
-  RunCutter cutter(boundaries);
+  const std::uint64_t min_file_bytes = SeparatesEveryRun(db, batch) ? 0 : kMinRunFileBytes;
+  RunCutter cutter(boundaries, min_file_bytes);
   std::vector<const KvDeleteRange*> ranges;
   for (const KvChange& change : batch) {
     if (const auto* const put = std::get_if<KvPut>(&change))
@@ -160,7 +178,7 @@ std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& ba
   // In a file with other rows, it would draw the changes between them into their compactions.
   for (const KvDeleteRange* const range : ranges) {
     if (IsInOneRun(range->from, range->to) &&
-        ApproximateBytes(db, range->from, range->to) >= kMinRunFileBytes)
+        ApproximateBytes(db, range->from, range->to) >= min_file_bytes)
       boundaries.insert({range->from, range->to});
   }
   for (const KvDeleteRange* const range : ranges)

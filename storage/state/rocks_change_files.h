@@ -3,7 +3,7 @@
 // Model: changes sort after all other rows, in *runs* (keys.h) that grow at one end and are deleted from the other. A file with
 //   only the new rows of one run overlaps nothing, so RocksDB puts it into the last level and never rewrites it. A range delete
 //   hides old changes, and the files under it are then deleted without being read. Nothing here decides what a read returns.
-// Limits: less than 256 KiB of a run shares a file with other rows, and is compacted with them.
+// Limits: in a store under 16 MiB, or a batch with over 32 runs, less than 256 KiB of a run shares a file with other rows.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -22,6 +22,9 @@ class SstPartitionerFactory;
 
 namespace quorate {
 
+// Whether the batch has changes that get their own files however few they are. A file that they shared with other rows would span
+// all later namespaces, and its compaction would rewrite those.
+bool SeparatesEveryRun(rocksdb::DB& db, const KvBatch& batch);
 // The keys at which a new file should begin, in order. No range delete spans one.
 // Requires: the batch has its range deletes first, and then its rows in key order.
 std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch);

@@ -42,6 +42,8 @@ namespace {
 
 // From so many rows on a sorted batch becomes a file of its own.
 constexpr std::size_t kFileRows = 8;
+// Between two syncs. Each adds a file to level 0.
+constexpr int kMaxSmallIngestions = 3;
 
 std::size_t BytesOf(const KvBatch& batch) {
   std::size_t bytes = 0;
@@ -186,6 +188,7 @@ class RocksKv final : public RocksDatabase {
   mutable ParallelReads spare_reads_;
   RocksScrubber scrubber_;
   const std::size_t min_file_bytes_;
+  std::atomic<int> small_ingestions_ = 0;
   const std::string path_;
   mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
   absl::Status failed_;
@@ -218,7 +221,10 @@ absl::Status RocksKv::Apply(const KvBatch& batch) {
 }
 
 absl::Status RocksKv::WriteFilesOrMemtable(const KvBatch& batch) {
-  if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSortedBatch(batch)) {
+  const bool is_large = batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_;
+  const bool needs_files = is_large || (reclaimer_ != nullptr && SeparatesEveryRun(*db_, batch) &&
+                                        ++small_ingestions_ <= kMaxSmallIngestions);
+  if (needs_files && IsSortedBatch(batch)) {
     levels_.WaitForCompactions();  // RocksDB does not delay ingested files
     // An ingestion reads the new file and those that it overlaps, and changes nothing if that fails. The memtable reads none.
     const std::uint64_t failed_reads = errors_.reads->failures();
@@ -244,6 +250,7 @@ absl::Status RocksKv::WriteFilesOrMemtable(const KvBatch& batch) {
 
 absl::Status RocksKv::Sync() {
   if (absl::Status failed = Failed(); !failed.ok()) return failed;
+  small_ingestions_ = 0;
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;

@@ -157,6 +157,23 @@ TEST_F(RocksChangeFiles, FilesThatAKillHasLeftAreFreedAfterTheRestart) {
   EXPECT_EQ(CountIn(*kv_, 1), kChangesPerFlush);
 }
 
+TEST_F(RocksChangeFiles, FlushesOfAnySizeLeaveAnIdleNamespaceAlone) {
+  KvBatch idle;
+  const std::string rows = TablePrefix({GroupId(2), Generation(0)}, Table::kRow);
+  for (int row = 100; row < 400; ++row)
+    idle.emplace_back(KvPut{absl::StrCat(rows, row), std::string(65'536, 'v')});
+  const FileNames files = Flush(std::move(idle));
+  ASSERT_FALSE(files.empty());
+  for (int flush = 0; flush < 3 * kMaxLevel0Files; ++flush) {
+    KvBatch batch = NextBatch(1, next_ / 2, flush % 2 == 0 ? 2 : 400);
+    if (flush % 4 == 2) batch.erase(batch.begin() + 2, batch.end() - 2);
+    Flush(std::move(batch));
+  }
+  EXPECT_TRUE(Keeps(files));
+  Reopen();
+  EXPECT_EQ(CountIn(*kv_, 1), next_ - (next_ - 400) / 2);
+}
+
 TEST_F(RocksChangeFiles, TheSmallFilesOfASlowHistoryAreMerged) {
   for (int flush = 0; flush < 80; ++flush) Flush(NextBatch(1, 0, 300));
   EXPECT_TRUE(Eventually([&] { return LargeFiles().size() <= 24; }));
