@@ -61,11 +61,14 @@ std::uint64_t CacheLoader::Load(const MapSpace& space, std::span<const std::stri
 
 std::uint64_t CacheLoader::LoadRange(const MapSpace& space, const RangeToLoad& range) {
   const std::string prefix = TablePrefix(space, Table::kRow);
-  const std::string from = prefix + std::string(range.from);
+  std::string from = prefix + std::string(range.from);
+  std::string to = range.to.empty() ? AfterPrefix(prefix) : prefix + std::string(range.to);
+  if (gaps_ != nullptr) {
+    from = gaps_->SkipGap(from);
+    to = std::string(gaps_->FirstStop(from, to));
+  }
   std::optional<ReadAhead::Request> uncovered = buffer_.read_ahead().Uncovered(
-      gaps_ == nullptr ? from : gaps_->SkipGap(from),
-      range.to.empty() ? AfterPrefix(prefix) : prefix + std::string(range.to),
-      {range.limit.rows, range.limit.bytes});
+      std::move(from), std::move(to), {range.limit.rows, range.limit.bytes});
   return uncovered ? Queue(*std::move(uncovered)) : kNoLoad;
 }
 

@@ -3,6 +3,7 @@
 // Model: a scan steps over each deleted row until a compaction removes it, and a queue's consumer scans the same deleted
 //   rows again and again. After a slow scan, the *gap* from its start to its first row is remembered. A later scan that
 //   starts in the gap continues at its end, and extends it. The changes that pass through are counted for `FlushTrigger`.
+//   Garbage collection deletes a long backlog at once, so its gaps are found batch by batch, before a scan meets them all.
 // Invariants: gaps are disjoint and contain no row: a put shortens the gap that it falls into.
 // Limits: `kMaxGaps`; the least recently used is dropped. Threads: as the store below.
 #pragma once
@@ -25,6 +26,7 @@ class GapCache final : public Kv {
     std::uint64_t deletes = 0;        // of users' rows
     std::uint64_t range_deletes = 0;  // other than of a history's spans
     std::uint64_t pins = 0;
+    std::uint64_t batches = 0;
   };
 
   // `kv` must outlive the cache, and be written only through it. A scan is slow if it takes at least
@@ -63,6 +65,8 @@ class GapCache final : public Kv {
   bool IsSlow(MonoTime start) const { return clock_() - start >= slow_scan_; }
   // Where a scan from this key would begin to read.
   std::string SkipGap(std::string_view from) const;
+  // Where a scan of this range would first stop, to skip what a garbage collection has deleted; `to` if nowhere.
+  std::string_view FirstStop(std::string_view from, std::string_view to) const;
   // The next scan from this key counts as slow.
   void NoteSlowScan(std::string from);
 
@@ -70,13 +74,15 @@ class GapCache final : public Kv {
   struct Gap {
     std::string to;  // exclusive
     std::uint64_t last_use = 0;
+    bool is_collected = false;
   };
   using Gaps = std::map<std::string, Gap, std::less<>>;  // by their first key
 
   Gaps::iterator Containing(std::string_view key) const;
   void OnRow(std::string_view key, bool is_delete);
   void OnRange(const KvDeleteRange& range);
-  void Remember(std::string from, std::string to) const;
+  void Remember(std::string from, std::string to, bool is_collected = false) const;
+  void FindCollectedGap(std::span<const KvRowView> rows);
 
   Kv& kv_;
   const std::function<MonoTime()> clock_;
@@ -85,6 +91,7 @@ class GapCache final : public Kv {
   mutable std::set<std::string, std::less<>> slow_starts_;
   mutable std::uint64_t uses_ = 0;
   mutable Counts counts_;
+  std::string collected_to_;  // the end of the rows that the last collected batch has deleted
 };
 
 }  // namespace quorate

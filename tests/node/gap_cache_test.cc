@@ -5,6 +5,7 @@
 #include <random>
 #include <string>
 
+#include "storage/keys.h"
 #include "storage/mem_kv.h"
 
 namespace quorate::gap_cache_test {
@@ -49,6 +50,28 @@ TEST(GapCache, AQueueConsumerScansOnlyWhatWasDeletedSinceItsLastScan) {
     ASSERT_TRUE(cache.Write({KvDelete{KeyOf(item)}}).ok());
     EXPECT_TRUE(cache.Scan("q:", "q;", kTwoRows).value().rows.empty());
     EXPECT_EQ(kv.last_from, KeyOf(item));
+  }
+}
+
+TEST(GapCache, TheFirstScanAfterACollectionSkipsItsRows) {
+  const MapSpace space{GroupId(1), Generation(0)};
+  const std::string rows = TablePrefix(space, Table::kRow);
+  const std::string index = TablePrefix(space, Table::kTombstone);
+  for (const std::string live : {"q:z", "q:0", "q:10199.", "q:10300."}) {
+    WatchedKv kv;
+    GapCache cache(kv, [] { return MonoTime(); });
+    ASSERT_TRUE(cache.Write({KvPut{rows + live, "job"}}).ok());
+    for (std::uint64_t first = 0; first < 1000; first += 200) {
+      std::vector<std::string> keys;
+      for (std::uint64_t item = first; item < first + 200; ++item)
+        keys.insert(keys.end(), {rows + KeyOf(item), index + KeyOf(item)});
+      std::vector<KvRowView> batch;
+      batch.reserve(keys.size());
+      for (const std::string& key : keys) batch.push_back({key, std::nullopt});
+      ASSERT_TRUE(cache.WriteRows({}, batch).ok());
+    }
+    EXPECT_EQ(cache.Scan(rows + "q:", rows + "q;", kTwoRows).value().rows.at(0).key, rows + live);
+    EXPECT_EQ(kv.last_from > rows + KeyOf(999), live == "q:z");
   }
 }
 
