@@ -3,6 +3,7 @@
 // Model: deletions take little room in the buffer, but free no disk space until they are flushed. A flush is due after
 //   many deletes, a dropped namespace or a large fall in the stored bytes: once the deleting pauses, or after
 //   `kMaxDelay`. It is also due after many pinned views, because each adds a layer that reads have to search.
+//   Writes to a few hot keys never fill the buffer, but a restart repeats them all, so the time spent on them is limited too.
 // Threads: one.
 #pragma once
 #include <algorithm>
@@ -33,6 +34,15 @@ class FlushTrigger {
  public:
   MonoTime NextTimer() const { return next_; }
 
+  // Work that wrote to the store has taken this long.
+  void OnApplied(Duration time) { replay_ = replay_ + time; }
+  // A flush has begun, for any reason.
+  void OnFlush() { replay_ = Duration(); }
+  // A fuller buffer costs more to flush, and is flushed soon anyway.
+  bool IsReplayLong(std::size_t buffered_bytes) const {
+    return replay_ >= kMaxReplay + kReplayPerMiB * static_cast<std::int64_t>(buffered_bytes >> 20);
+  }
+
   // Whether to flush now.
   bool OnTimer(MonoTime now, const GapCache::Counts& counts, LiveBytes live) {
     next_ = now + kInterval;
@@ -59,11 +69,14 @@ class FlushTrigger {
  private:
   static constexpr Duration kInterval = Milliseconds(250);
   static constexpr Duration kMaxDelay = Seconds(8);
+  static constexpr Duration kMaxReplay = Milliseconds(750);
+  static constexpr Duration kReplayPerMiB = Milliseconds(20);
   static constexpr std::uint64_t kMinDeletes = 4096;
   static constexpr std::uint64_t kMinFreedBytes = std::uint64_t{4} << 20;
   static constexpr std::uint64_t kMaxPins = 32;
 
   MonoTime next_{};
+  Duration replay_;
   MonoTime deadline_ = kNever;
   GapCache::Counts flushed_;      // at the last flush that it asked for
   std::uint64_t peak_bytes_ = 0;  // since then

@@ -304,7 +304,10 @@ void Node::Turn() {
   host_.EndTurn();
   if (history_flush_trigger_.IsDue(now_.mono, EtcdRevisionOf(settings_, *view_)))
     flusher_.Request();
-  if (flusher_.StartIfDue()) history_flush_trigger_.OnFlush();
+  if (flusher_.StartIfDue()) {
+    history_flush_trigger_.OnFlush();
+    flush_trigger_.OnFlush();
+  }
   peers_.Flush();
   AnswerClients();
   reads_.Advance();
@@ -429,7 +432,8 @@ void Node::TakeFromStores() {
   if (client_worker_.has_completions()) client_worker_.RunCompletions();
   reads_.Advance();
   if (flush_trigger_.NextTimer() <= now_.mono) {
-    if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_)))
+    if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_)) ||
+        flush_trigger_.IsReplayLong(stores_.map_gaps->unsynced_bytes()))
       flusher_.Request();
     LookAtStateStore();
   }
@@ -556,9 +560,13 @@ void Node::AnswerClients() {
 void Node::Work() {
   const MonoTime until = now_.mono + kWorkAtOnce;
   ReportBacklog();
+  MonoTime start = host_.HasWork() ? ReadClocks().mono : now_.mono;
   while (host_.HasWork() && now_.mono < until) {
+    const std::uint64_t batches = stores_.map_gaps->counts().batches;
     host_.RunWork(now_);
     now_ = ReadClocks();
+    if (stores_.map_gaps->counts().batches != batches) flush_trigger_.OnApplied(now_.mono - start);
+    start = now_.mono;
     ReportBacklog();
   }
 }

@@ -61,5 +61,16 @@ TEST_F(Deletions, AHistoryIsFlushedAfterACompactionButNotAtItsRetention) {
   EXPECT_EQ(FlushesIn(Seconds(10)), 1);
 }
 
+TEST(Replay, IsBoundedEvenIfTheBufferStaysEmpty) {
+  FlushTrigger trigger;
+  trigger.OnApplied(Milliseconds(500));
+  EXPECT_FALSE(trigger.IsReplayLong(0));
+  trigger.OnApplied(Milliseconds(500));
+  EXPECT_TRUE(trigger.IsReplayLong(0));
+  EXPECT_FALSE(trigger.IsReplayLong(32 * kMiB));
+  trigger.OnFlush();
+  EXPECT_FALSE(trigger.IsReplayLong(0));
+}
+
 }  // namespace
 }  // namespace quorate::flush_trigger_test
