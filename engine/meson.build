@@ -145,6 +145,7 @@ engine_batches = {
     'time/link_delays.cc',
     'api/request.cc',
     'service/calls.cc',
+    'service/catch_up_reader.cc',
     'service/connection.cc',
     'service/consistency.cc',
     'service/context.cc',

@@ -29,6 +29,12 @@ class PageBuilder {
     bytes_ += change->bytes();
     page_.changes.push_back(std::move(change));
   }
+  // Ends the page before the last position that it has reached, whose changes may be incomplete.
+  void Interrupt() {
+    page_.next = std::max(last_, query_.from);
+    std::erase_if(page_.changes,
+                  [this](const SharedChange& one) { return one->position >= page_.next; });
+  }
   ChangePage Take() { return std::move(page_); }
 
  private:
@@ -62,6 +68,23 @@ Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
   return change;
 }
 
+// So that one load reads the rows of many changes.
+void RequestCurrentRows(const StoredState& stored, const State& state, const ChangeQuery& query) {
+  constexpr std::size_t kChangesAhead = 256;
+  const StagedTable table(stored.map, stored.space);
+  ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
+  std::vector<std::string> keys;
+  std::size_t seen = 0;
+  for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row;
+       has_row = ++seen < kChangesAhead && cursor.Next()) {
+    const ChangeRow& change = cursor.change();
+    if (!change.is_delete && query.interest(change.key) != Interest::kNone)
+      keys.emplace_back(change.key);
+  }
+  stored.map.Prefetch(stored.space, std::vector<std::string_view>(keys.begin(), keys.end()),
+                      ReadNeed::kValue);
+}
+
 }  // namespace
 
 absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query) {
@@ -73,9 +96,15 @@ absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQu
   ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
   for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row; has_row = cursor.Next()) {
     const ChangeRow& change = cursor.change();
-    if (!page.Reaches(change.revision)) break;
+    if (!table.status().ok() || !page.Reaches(change.revision)) break;
     if (const Interest interest = query.interest(change.key); interest != Interest::kNone)
       page.Add(std::make_shared<const Change>(LoadChange(change, interest, view, table, state)));
+  }
+  if (absl::IsCancelled(table.status())) {
+    page.Interrupt();
+    ChangePage part = page.Take();
+    RequestCurrentRows(stored, state, {part.next, query.to, query.limit, query.interest});
+    return part;
   }
   if (!table.status().ok()) return table.status();
   return page.Take();

@@ -35,6 +35,7 @@ struct ChangePage {
   std::int64_t next = 0;  // it covers all positions before this one
 };
 
+// Within `RowLoader::TryWithoutDisk`, the page ends where it would need the disk, even at `from`.
 // Requires: a strong era with a history, and intact_from() <= from <= to <= the revision.
 absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query);
 

@@ -125,6 +125,10 @@ void WatchHub::OnStateChanged(GroupId group) {
 }
 
 void WatchHub::Advance(const Context& context) {
+  if (reader_.Resume(context.host.loader(), context.now.mono,
+                     context.options.election_timeout_max)) {
+    for (const auto& [group, watched] : namespaces_) changed_.insert(group);
+  }
   const bool is_tick = context.now.mono >= NextWakeup();
   if (changed_.empty() && runnable_.empty() && !is_tick) return;
   const KvLimits& kv = context.options.kv;
@@ -176,7 +180,7 @@ WatchHub::Watched& WatchHub::WatchedOf(const Context& context, GroupId group) {
   out.Varint(context.replica().boot().value());
   out.Varint(++feeds_made_);
   changed_.insert(group);
-  return namespaces_.emplace(group, Watched{{group, std::move(owner)}}).first->second;
+  return namespaces_.emplace(group, Watched{{group, std::move(owner), reader_}}).first->second;
 }
 
 void WatchHub::Follow(const Context& context, GroupId group, WatchRound& round) {
@@ -227,7 +231,8 @@ void WatchHub::Run(const Context& context, WatchStream& stream, WatchRound& roun
     stream.Push(watches.Message(WatchMessage::Kind::kProgress, nullptr));
     round.touched.insert(stream.id);
   }
-  if (!stream.lagging.empty()) runnable_.insert(stream.id);
+  if (!stream.lagging.empty())
+    (reader_.is_waiting() ? watched.waiting : runnable_).insert(stream.id);
   if (!stream.commands.empty() || stream.wants_progress) watched.waiting.insert(stream.id);
 }
 

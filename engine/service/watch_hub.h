@@ -37,8 +37,12 @@ class WatchHub final : public WatchApi {
   history::Feed* FeedOf(GroupId group);
   void OnStateChanged(GroupId group);
   void Advance(const Context& context);
-  bool HasWork() const { return !changed_.empty() || !runnable_.empty() || !ready_.empty(); }
-  MonoTime NextWakeup() const { return namespaces_.empty() ? kNever : tick_at_; }
+  bool HasWork() const {
+    return !changed_.empty() || !runnable_.empty() || !ready_.empty() || reader_.HasWork();
+  }
+  MonoTime NextWakeup() const {
+    return namespaces_.empty() ? kNever : std::min(tick_at_, reader_.NextWakeup());
+  }
 
  private:
   struct Watched {
@@ -66,6 +70,7 @@ class WatchHub final : public WatchApi {
 
   const Limits& limits_;
   const Acknowledged& acknowledged_;
+  CatchUpReader reader_;
   std::map<StreamId, WatchStream> streams_;
   std::map<GroupId, Watched> namespaces_;
   StreamId last_stream_;

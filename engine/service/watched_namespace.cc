@@ -86,8 +86,11 @@ void WatchedNamespace::FollowSource(const StateMachine& machine, WatchRound& rou
 
 absl::StatusOr<history::ChangePage> WatchedNamespace::Read(
     const StateMachine& machine, const history::ChangeQuery& query) const {
-  if (has_history_) return history::ReadChanges(machine.stored(), query);
-  return feed_.Read(query);
+  if (!has_history_) return feed_.Read(query);
+  // The latest changes are usually in memory, and must not wait for the loads of old ones.
+  const bool is_old = next_ - query.from > static_cast<std::int64_t>(query.limit.rows / 16);
+  return is_old ? reader_.Read(machine.stored(), query)
+                : history::ReadChanges(machine.stored(), query);
 }
 
 bool WatchedNamespace::Follow(const StateMachine& machine, std::uint64_t date_ms,
@@ -175,7 +178,9 @@ absl::StatusOr<std::vector<Watcher*>> WatchedNamespace::Dispatch(const StateMach
 
 void WatchedNamespace::Deliver(Watcher& watcher, std::int64_t next, WatchRound& round) {
   watcher.next = next;
-  watcher.is_busy = IsBusy(watcher.gathered, round.page);
+  // A page that a load has cut short does not show that the watcher sees few changes.
+  watcher.is_busy =
+      IsBusy(watcher.gathered, round.page) || (watcher.is_busy && reader_.is_waiting());
   if (watcher.gathered.empty()) return;
   WatchMessage message = Message(MessageKind::kChanges, &watcher);
   if (has_history_) message.revision = next - 1;

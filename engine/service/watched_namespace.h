@@ -12,6 +12,7 @@
 
 #include <set>
 #include "engine/kv/state_machine.h"
+#include "engine/service/catch_up_reader.h"
 #include "engine/service/watch_index.h"
 
 namespace quorate::service {
@@ -31,7 +32,8 @@ class WatchedNamespace {
 
  public:
   // `owner` names this node's boot and this object, so that no other one accepts its feed's resume tokens.
-  WatchedNamespace(GroupId group, std::string owner) : group_(group), owner_(std::move(owner)) {}
+  WatchedNamespace(GroupId group, std::string owner, CatchUpReader& reader)
+      : group_(group), owner_(std::move(owner)), reader_(reader) {}
 
   history::Feed& feed() { return feed_; }
   // Moves the shared cursor. `Start` and `CatchUp` require `IsFollowing`. false: the state store cannot be read.
@@ -44,7 +46,10 @@ class WatchedNamespace {
   bool has_expiries() const { return has_expiries_; }
   // Moves the sweep's cursor. Requires: after `Follow`. false as above.
   bool Sweep(const StateMachine& machine, WatchRound& round);
-  bool is_sweeping() const { return !swept_.empty() || !queued_.empty(); }
+  // Whether a sweep can go on now.
+  bool is_sweeping() const {
+    return !reader_.is_waiting() && (!swept_.empty() || !queued_.empty());
+  }
 
   // The watcher is new in its stream.
   void Start(Watcher& watcher, const StateMachine& machine, WatchRound& round);
@@ -78,6 +83,7 @@ class WatchedNamespace {
 
   const GroupId group_;
   const std::string owner_;
+  CatchUpReader& reader_;
   history::Feed feed_;
   WatchIndex synced_;
   WatchIndex swept_;
