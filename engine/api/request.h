@@ -11,11 +11,13 @@
 #include <variant>
 #include <vector>
 
+#include "engine/api/fallback_status.h"
 #include "engine/catalogue_command.h"
 #include "engine/eventual/conflict.h"
 #include "engine/eventual/token.h"
 #include "engine/inspection.h"
 #include "engine/kv/owned_txn.h"
+#include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "engine/outcome.h"
 #include "engine/rows/quota.h"
@@ -108,16 +110,34 @@ struct SwitchNamespace {
   GroupId group;
   Mode mode = Mode::kStrong;
   std::optional<std::uint32_t> epoch;
+  NodeSet absent = {};  // these two as in `SwitchMode`
+  bool force = false;
 };
 // Result: QuotaReply.
 struct LimitNamespace {
   GroupId group;
   Quota quota;
 };
+// These three need cluster version 6. Result: LateReply.
+struct ChangeFallback {
+  GroupId group;
+  bool is_allowed = false;
+  Duration after = {};  // without a leader, until a node starts by itself; 0: never
+};
+// Result: LateReply.
+struct ClearLateWrites {
+  GroupId group;
+  std::uint64_t upto = 0;  // as in `ClearLateList`
+};
+// On this node, until it has a leader again. Result: FallbackObstacle.
+struct StartFallback {
+  GroupId group;
+  bool only_checks = false;
+};
 
-using Request =
-    std::variant<Execute, RunProcedure, Watch, Unwatch, AwaitReplicas, AwaitCatalogue,
-                 ChangeCatalogue, InspectNamespace, SwitchNamespace, LimitNamespace, ListConflicts>;
+using Request = std::variant<Execute, RunProcedure, Watch, Unwatch, AwaitReplicas, AwaitCatalogue,
+                             ChangeCatalogue, InspectNamespace, SwitchNamespace, LimitNamespace,
+                             ListConflicts, ChangeFallback, ClearLateWrites, StartFallback>;
 
 // Why a request is not done, where the reason is the service's and not a `Refusal` of the engine.
 enum class Failure : std::uint8_t {
@@ -147,7 +167,7 @@ struct Result {
   Failure failure = Failure::kNone;
   // Of a request that is done. Its status may still be a refusal by the state machine, such as kOverQuota.
   std::variant<std::monostate, TxnResult, Replicas, CatalogueReply, Inspection, SwitchReply,
-               QuotaReply, ConflictReport>
+               QuotaReply, ConflictReport, LateReply, FallbackObstacle>
       body = {};
   GroupId group = {};
   TxnClock clock = {};           // when it finished
@@ -163,8 +183,7 @@ struct Result {
 
 Result NotApplied(Refusal refusal, Failure failure = Failure::kNone);
 
-// A strong namespace's token names the log index that its holder has seen, as if the log were this origin.
-inline constexpr OriginId kLogOrigin{0};
+using quorate::kLogOrigin;
 // For `Execute::at_least`, in either mode. Requires: it is done.
 Payload TokenOf(const Outcome& outcome);
 

@@ -13,6 +13,9 @@
 
 namespace quorate {
 
+// A strong namespace's token names the log index that its holder has seen, as if the log were this origin.
+inline constexpr OriginId kLogOrigin{0};
+
 struct Token {
   std::uint32_t era = 0;
   VersionVector seen;
