@@ -19,6 +19,7 @@ constexpr std::int64_t kSecond = 1'000'000;
 constexpr std::int64_t kWarmUp = kSecond / 2;
 constexpr std::int64_t kTimeout = 30 * kSecond;   // without any reply
 constexpr std::size_t kPutsPerTransaction = 128;  // etcd's default --max-txn-ops
+constexpr std::size_t kRowsPerPage = 500;         // kubectl's default --chunk-size
 constexpr std::string_view kPut = "/etcdserverpb.KV/Put";
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 constexpr std::string_view kWatch = "/etcdserverpb.Watch/Watch";
@@ -131,15 +132,54 @@ class Load {
     end_ = INT64_MAX;
     while (NowUs() < start_ + static_cast<std::int64_t>(options_.seconds) * kSecond) {
       const std::int64_t begun = NowUs();
-      Client& client = clients_.emplace_back();
-      client.revision = revision_ - options_.revisions;
-      client.call.is_stream = true;
-      client.call.on_message = [this, &client](std::string_view events) {
-        CheckEvents(client, events);
-      };
-      ChannelOf(0).Start(client.call, kWatch, Bytes(1, AllKeys() + Number(3, client.revision + 1)));
+      const Client& client = WatchAllAfter(revision_ - options_.revisions);
       while (client.revision < revision_) Poll(kSecond);
       latencies_.push_back(NowUs() - begun);
+    }
+  }
+
+  // Writes as kube-apiserver does, each guarded by the key's revision. The latency lasts until both the reply and the event.
+  void RunObjects() {
+    ReadRevision();
+    const Client& watcher = WatchAllAfter(revision_);
+    prefix_ += "object:";
+    revisions_.resize(std::max<std::size_t>(options_.seconds * options_.puts_per_second / 3, 1));
+    start_ = NowUs();
+    end_ = INT64_MAX;
+    for (std::size_t i = 0; i < 3 * revisions_.size(); ++i) {
+      const std::int64_t due =
+          start_ + static_cast<std::int64_t>(i * kSecond / options_.puts_per_second);
+      while (NowUs() < due) Poll(due - NowUs());
+      const std::size_t key = i % revisions_.size();
+      const std::string write =
+          i < 2 * revisions_.size() ? PutOnSuccess(key) : Bytes(2, Bytes(3, Bytes(1, Key(key))));
+      const std::string reply = CallAndWait(kTxn, IfUnchanged(key) + write);
+      if (Find(reply, 2).number != 1) Fail("a compare failed");
+      revisions_[key] = RevisionIn(reply);
+      while (watcher.revision < revisions_[key]) Poll(kSecond);
+      latencies_.push_back(NowUs() - due);
+    }
+  }
+
+  // The latency is that of a page.
+  void RunLists() {
+    ReadRevision();
+    const std::string rest =
+        Bytes(2, "key;") + Number(3, kRowsPerPage) + Number(4, revision_ - options_.revisions);
+    start_ = NowUs();
+    end_ = start_ + static_cast<std::int64_t>(options_.seconds) * kSecond;
+    std::string from;
+    for (std::uint64_t left = 0; NowUs() < end_; ++sent_) {
+      if (left == 0) from = "key:";
+      const std::int64_t begun = NowUs();
+      const std::string reply = CallAndWait(kRange, Bytes(1, from) + rest);
+      latencies_.push_back(NowUs() - begun);
+      const std::uint64_t count = Find(reply, 4).number;
+      if (left == 0 ? count < options_.data.keys : count != left) Fail("a count is wrong");
+      left = count;
+      std::string_view rows = reply;
+      for (Field row = Next(rows, 2); !row.bytes.empty(); row = Next(rows, 2), --left)
+        from = std::string(Find(row.bytes, 1).bytes) + '\0';
     }
   }
 
@@ -185,14 +225,36 @@ class Load {
   // The first two fields of a range, and of a watch.
   static std::string AllKeys() { return Bytes(1, "key:") + Bytes(2, "key;"); }
 
-  void ReadRevision() {
+  std::string IfUnchanged(std::size_t key) const {
+    return Bytes(1, Number(2, 2) + Bytes(3, Key(key)) + Number(6, revisions_[key]));
+  }
+  static std::uint64_t RevisionIn(std::string_view reply) {
+    return Find(Find(reply, 1).bytes, 3).number;
+  }
+
+  std::string CallAndWait(std::string_view method, std::string_view request) {
+    std::string reply;
     Call call;
-    call.on_message = [this](std::string_view reply) {
-      revision_ = Find(Find(reply, 1).bytes, 3).number;
-    };
+    call.on_message = [&reply](std::string_view message) { reply = message; };
     call.on_success = [this] { --pending_; };
-    ChannelOf(0).Start(call, kRange, Bytes(1, Key(0)));
+    ChannelOf(0).Start(call, method, request);
     for (++pending_; pending_ > 0;) Poll(kSecond);
+    return reply;
+  }
+
+  const Client& WatchAllAfter(std::uint64_t revision) {
+    Client& client = clients_.emplace_back();
+    client.revision = revision;
+    client.call.is_stream = true;
+    client.call.on_message = [this, &client](std::string_view events) {
+      CheckEvents(client, events);
+    };
+    ChannelOf(0).Start(client.call, kWatch, Bytes(1, AllKeys() + Number(3, revision + 1)));
+    return client;
+  }
+
+  void ReadRevision() {
+    revision_ = RevisionIn(CallAndWait(kRange, Bytes(1, Key(0))));
     if (revision_ <= options_.revisions) Fail("the history is shorter than --revisions");
   }
 
@@ -225,11 +287,9 @@ class Load {
     ++sent_;
     if (options_.workload == Workload::kCompareAndPut) {
       const std::string key = Key(client.key);
-      const std::string unchanged =
-          Number(2, 2) + Bytes(3, key) + Number(6, revisions_[client.key]);
       return channel.Start(
           client.call, kTxn,
-          Bytes(1, unchanged) + PutOnSuccess(client.key) + Bytes(3, Bytes(1, Bytes(1, key))));
+          IfUnchanged(client.key) + PutOnSuccess(client.key) + Bytes(3, Bytes(1, Bytes(1, key))));
     }
     if (!client.is_get) return channel.Start(client.call, kPut, Put(data_.NextKey()));
     channel.Start(client.call, kRange, NextRange());
@@ -244,7 +304,7 @@ class Load {
       if (Find(Find(reply, 2).bytes, 5).bytes.size() != options_.data.value_bytes) ++misses_;
       return;
     }
-    const std::uint64_t revision = Find(Find(reply, 1).bytes, 3).number;
+    const std::uint64_t revision = RevisionIn(reply);
     if (revision <= std::exchange(client.revision, revision))
       Fail("a write did not raise the revision");
     if (options_.workload != Workload::kCompareAndPut) return;
@@ -281,8 +341,9 @@ class Load {
     if (Find(response, 4).number != 0) Fail("a watch was canceled");
     for (Field event = Next(response, 11); !event.bytes.empty(); event = Next(response, 11)) {
       const std::string_view row = Find(event.bytes, 2).bytes;
+      const bool is_delete = Find(event.bytes, 1).number != 0;
       if (Find(row, 3).number != ++client.revision ||
-          Find(row, 5).bytes.size() != options_.data.value_bytes)
+          Find(row, 5).bytes.size() != (is_delete ? 0 : options_.data.value_bytes))
         Fail("a watch got an unexpected event");
       ++sent_;
     }
@@ -336,6 +397,10 @@ int main(int argc, char** argv) {
     load.RunWatchers();
   } else if (options->workload == Workload::kCatchUp) {
     load.RunCatchUps();
+  } else if (options->workload == Workload::kObjects) {
+    load.RunObjects();
+  } else if (options->workload == Workload::kList) {
+    load.RunLists();
   } else {
     load.RunClosedLoop();
   }

@@ -26,6 +26,9 @@ inline constexpr std::string_view kUsage =
     "watch    each client watches one key; the clients must be a multiple of the keys\n"
     "past     gets a key at one of the last --revisions\n"
     "count    counts all keys at one of the last --revisions\n"
+    "objects  creates keys, updates them and deletes them later, at --puts-per-second, beside a "
+    "watch\n"
+    "list     reads all keys in pages of 500, as of --revisions ago\n"
     "catch-up watches all keys from --revisions ago until the present, repeatedly";
 
 enum class Workload : std::uint8_t {
@@ -35,6 +38,8 @@ enum class Workload : std::uint8_t {
   kWatch,
   kPast,
   kCount,
+  kObjects,
+  kList,
   kCatchUp
 };
 
@@ -50,8 +55,8 @@ struct LoadOptions {
   std::size_t clients = 64;
   std::size_t connections = 16;
   std::size_t seconds = 5;
-  std::size_t puts_per_second = 1000;  // of `watch`
-  std::size_t revisions = 1;           // how far `past`, `count` and `catch-up` look back
+  std::size_t puts_per_second = 1000;  // of `watch` and `objects`
+  std::size_t revisions = 1;           // how far reads of the past look back
   bool reads_stale = false;
   cli::BenchDataOptions data;
 };
@@ -100,6 +105,8 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
       {"watch", {Workload::kWatch, 0}},
       {"past", {Workload::kPast, 100}},
       {"count", {Workload::kCount, 100}},
+      {"objects", {Workload::kObjects, 0}},
+      {"list", {Workload::kList, 100}},
       {"catch-up", {Workload::kCatchUp, 0}}};
   if (arguments.empty() || !workloads.contains(arguments[0])) return std::nullopt;
   LoadOptions options;

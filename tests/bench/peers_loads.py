@@ -80,6 +80,11 @@ def on_history(data: str) -> list[Load]:
             load('count', 'count', 4, ('--revisions', 1)), load('count of the past', 'count', 4)]
 
 
+def as_kubernetes(name: str, workload: str, *flags: tuple[str, int], clients: int = 1, sustained: float = 0) -> list[Load]:
+    return [Load(name, name, workload, (ETCD,), LONG_VALUES, clients=clients, system=OVER_GRPC, flags=flags, sustained=sustained,
+                 steady=True, baseline=(name, ETCD))]
+
+
 PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS), steady=True)
 GET = Load('get', 'Linearizable get', 'get', (ETCD,))
 PIPELINED_PUT = pipelined('pipelined-put', 'Strong put', 'set', (REDIS,))
@@ -116,6 +121,9 @@ SUITES = {
     'grpc': [over_grpc('put', 'set'), over_grpc('compare-and-put', 'cas'), over_grpc('linearizable get', 'get'),
              over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
              over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
+    'kubernetes': [as_kubernetes('object writes, 50/s', 'objects', ('--puts-per-second', 50), sustained=1),
+                   as_kubernetes('resumed watch', 'catch-up', ('--revisions', 2000)),
+                   as_kubernetes('page of a list', 'list', ('--revisions', 2000)), as_kubernetes('put', 'set', clients=256)],
     'history': [on_history(data) for data in ('small', LONG_VALUES, MANY_HISTORIES)],
 }
 

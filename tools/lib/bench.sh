@@ -13,7 +13,7 @@ run_cluster_bench() {
   configure_optimized
   [ "$bench" != peers ] || need_packages try peers plot
   case $bench in
-    grpc | history | peers)
+    grpc | history | kubernetes | peers)
       build_quietly build-package tests/bench/grpc_load
       case " $*" in
         *' --etcd'*) ;;
@@ -41,7 +41,7 @@ run_cluster_bench() {
   done
   printf '\n== %s\n' "$bench"
   case $bench in
-    contention | grpc | history | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
+    contention | grpc | history | kubernetes | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
   esac
   python3 "$root/tests/bench/${bench}_bench.py" "$@"
 }
@@ -62,7 +62,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc history peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
+  of_clusters=' contention failover grpc history kubernetes peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
