@@ -74,13 +74,26 @@ constexpr std::uint32_t MultiplyCrcs(std::uint32_t a, std::uint32_t b) {
   return product;
 }
 
-constexpr std::size_t kCrcLaneBytes = 4096;
+constexpr std::size_t kCrcLaneBytes = 512;
 // Multiplying by this has the effect of a lane of zeros.
 constexpr std::uint32_t kCrcLaneShift = [] {
   std::uint32_t power = std::uint32_t{1} << (31 - 8);  // x^8, for one byte
   for (std::size_t bytes = 1; bytes < kCrcLaneBytes; bytes *= 2) power = MultiplyCrcs(power, power);
   return power;
 }();
+
+// That product, for each byte of a CRC.
+constexpr auto kCrcShiftTables = [] {
+  std::array<std::array<std::uint32_t, 256>, 4> tables{};
+  for (std::uint32_t i = 0; i < 4 * 256; ++i)
+    tables[i / 256][i % 256] = MultiplyCrcs(kCrcLaneShift, (i % 256) << (i / 256 * 8));
+  return tables;
+}();
+
+std::uint32_t ShiftByLane(std::uint64_t crc) {
+  return kCrcShiftTables[0][crc & 0xffu] ^ kCrcShiftTables[1][(crc >> 8) & 0xffu] ^
+         kCrcShiftTables[2][(crc >> 16) & 0xffu] ^ kCrcShiftTables[3][(crc >> 24) & 0xffu];
+}
 
 // Of three lanes. The instruction takes three cycles, but an independent one can start in each.
 __attribute__((target("sse4.2"))) std::uint32_t CrcOfLanes(const char* at, std::uint64_t first) {
@@ -92,8 +105,8 @@ __attribute__((target("sse4.2"))) std::uint32_t CrcOfLanes(const char* at, std::
     second = _mm_crc32_u64(second, LoadLittle(at + kCrcLaneBytes + i));
     third = _mm_crc32_u64(third, LoadLittle(at + 2 * kCrcLaneBytes + i));
   }
-  second ^= MultiplyCrcs(kCrcLaneShift, static_cast<std::uint32_t>(first));
-  third ^= MultiplyCrcs(kCrcLaneShift, static_cast<std::uint32_t>(second));
+  second ^= ShiftByLane(first);
+  third ^= ShiftByLane(second);
   return static_cast<std::uint32_t>(third);
 }
 
