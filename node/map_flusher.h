@@ -5,6 +5,8 @@
 // Threads: the public functions belong to the driver's; the map's store allows a flush beside its readers and its writer.
 #pragma once
 #include <atomic>
+#include <condition_variable>
+#include <mutex>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -36,11 +38,19 @@ class MapFlusher {
   const absl::Status& failure() const { return failure_; }
 
  private:
+  void FlushWhileBusy();
+
   MapStore& map_;
   const std::size_t buffer_bytes_;
   const int wake_fd_;
   bool is_requested_ = false;
   std::vector<PortRequest> under_way_;
+  bool is_flushing_ = false;
+  std::mutex mutex_;  // guards the next three
+  bool has_job_ = false;
+  bool is_stopping_ = false;
+  bool is_thread_available_ = false;
+  std::condition_variable wakeup_;
   std::thread thread_;
   std::atomic<bool> ended_ = false;
   absl::Status flushed_;  // the thread's until it has ended
