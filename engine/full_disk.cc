@@ -8,6 +8,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
 #include "engine/kv/v1/command_view.h"
+#include "engine/late/entry.h"
 
 namespace quorate {
 namespace {
@@ -24,6 +25,14 @@ bool DropsNamespace(std::string_view payload) {
   if (!DecodeNonce(payload, nonce, bytes)) return false;
   const absl::StatusOr<CatalogueCommand> command = DecodeCatalogueCommand(bytes);
   return command.ok() && std::holds_alternative<DropNamespace>(*command);
+}
+
+bool HasNoLateValue(std::string_view payload) {
+  const std::optional<LateEntry> entry = DecodeLateEntry(payload);
+  const auto* const late = entry ? std::get_if<LateWrites>(&*entry) : nullptr;
+  return late == nullptr || std::ranges::all_of(late->entries, [](const OriginEntry& one) {
+           return IsAllowedOnFullDisk(one);
+         });
 }
 
 }  // namespace
@@ -63,9 +72,10 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
     case EntryKind::kExpire:
     case EntryKind::kRestartHistory:
     case EntryKind::kRetireOrigin:
-    case EntryKind::kLate:
     case EntryKind::kOpenSession:  // a delete needs one
       return true;
+    case EntryKind::kLate:
+      return HasNoLateValue(entry.payload.bytes());
     case EntryKind::kSwitchMode:
     case EntryKind::kSetQuota:
     case EntryKind::kClusterVersion:

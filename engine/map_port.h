@@ -21,12 +21,15 @@ enum class Table : std::uint8_t {
   kTombstone = 5,  // where the rows are that say "deleted", by version
   kExpiry = 6,     // where the rows are that will be over one day, by that day
   kLost = 7,       // this node's conflict records (kv/conflict_log.h): no part of the state
-  // The last three hold a history (history/table.h).
+  // These three hold a history (history/table.h).
   kHistory = 8,       // leases, spans, and the changes from before cluster version 5
   kChanges = 9,       // written and deleted in key order
   kChangeIndex = 10,  // finds them by key
+  kLate = 11,         // delete markers and the late list (late/table.h)
 };
-inline bool IsHistoryTable(Table table) { return table >= Table::kHistory; }
+inline bool IsHistoryTable(Table table) {
+  return table >= Table::kHistory && table <= Table::kChangeIndex;
+}
 
 // One group's derived state in one filling. Generations of a group never share rows.
 struct MapSpace {

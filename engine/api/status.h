@@ -76,6 +76,7 @@ struct StateSummary {
   std::uint64_t expired_before = 0;
   // It is also stored during an eventual era, where it records nothing.
   std::optional<history::State> stored_history;
+  bool awaits_late_writes = false;
 
   // nullptr unless a history is being recorded.
   const history::State* history() const {

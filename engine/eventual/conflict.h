@@ -23,7 +23,7 @@ enum class LateReason : std::uint8_t {
   kBelowFloor,  // its key may have been deleted
   kExpired,     // a refresh of a value that is gone
   kEventual,    // it arrived in an eventual era
-  kUnordered,   // it is from another branch of its origin's log, or its era was not open
+  kUnordered,   // its era was not open, or its base is not in the log
   kDisplaced,   // a late write has replaced it without having seen it
 };
 constexpr LateReason LastOf(LateReason /*any*/) { return LateReason::kDisplaced; }

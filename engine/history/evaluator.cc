@@ -374,6 +374,7 @@ Evaluation ApplyWellFormed(std::span<const Step> steps, const TxnContext& contex
   StepResult result;
   Status status = Status::kOk;
   if (const auto* const configure = std::get_if<Configure>(steps.data())) {
+    if (recorder.meta().late.is_open()) return LoneResult(Status::kLateWrites, {}, recorder.meta());
     Run(*configure, recorder.meta());
   } else if (recorder.state() == nullptr) {
     status = Status::kNoHistory;

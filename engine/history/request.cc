@@ -144,7 +144,8 @@ const char* NameOf(Status status) {
                                     "lease_not_found",
                                     "lease_exists",
                                     "lease_full",
-                                    "too_many_leases"};
+                                    "too_many_leases",
+                                    "late_writes"};
   return kNames[static_cast<std::size_t>(status)];
 }
 

@@ -313,8 +313,9 @@ enum class Status : std::uint8_t {
   kLeaseExists,
   kLeaseFull,  // it has max_batch_operations keys, or four times max_batch_bytes
   kTooManyLeases,
+  kLateWrites,  // a history cannot be turned on while late writes may arrive
 };
-constexpr Status LastOf(Status /*any*/) { return Status::kTooManyLeases; }
+constexpr Status LastOf(Status /*any*/) { return Status::kLateWrites; }
 const char* NameOf(Status status);
 
 struct KeyValue {

@@ -10,6 +10,7 @@
 #include "engine/kv/state_machine.h"
 #include "engine/kv/txn_batch.h"
 #include "engine/kv/v1/execute.h"
+#include "engine/late/table.h"
 #include "engine/rows/overlay.h"
 
 namespace quorate {
@@ -224,7 +225,15 @@ absl::StatusOr<ConflictReport> StateMachine::Conflicts(const ConflictQuery& quer
   const absl::StatusOr<ConflictLog> log = OpenConflictLog();
   if (!log.ok()) return log.status();
   absl::StatusOr<ConflictReport> page = log->List(query);
-  if (page.ok()) page->members.front().counted = merge_counts_.conflicts;
+  if (!page.ok()) return page;
+  page->members.front().counted = merge_counts_.conflicts;
+  absl::StatusOr<ConflictReport> late = ListLateRecords(*map_, space_, meta_.late, query);
+  if (!late.ok()) return late;
+  if (query.is_late_only) {
+    page->records.clear();
+    page->next.reset();
+  }
+  page->Add(*std::move(late), query);
   return page;
 }
 

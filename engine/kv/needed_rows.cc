@@ -6,6 +6,7 @@
 #include "engine/history/range_rows.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/v1/command_view.h"
+#include "engine/late/entry.h"
 
 namespace quorate {
 namespace {
@@ -24,6 +25,7 @@ std::uint64_t RowsReadToPass(std::uint64_t rows) {
 }  // namespace
 
 void NeededRows::Add(const Entry& entry) {
+  if (entry.kind == EntryKind::kLate) return AddLate(entry.payload.bytes());
   if (entry.kind != EntryKind::kCommand && entry.kind != EntryKind::kSizedCommand) return;
   if (Envelope envelope; DecodeEnvelope(entry, envelope)) AddCommand(envelope.command);
 }
@@ -32,6 +34,16 @@ void NeededRows::Add(const OriginEntry& entry) {
   EventualWrites writes;
   if (!DecodeWrites(entry.payload.bytes(), writes)) return;
   for (const EventualWrite& write : writes) replaced_.push_back(write.key);
+}
+
+void NeededRows::AddLate(std::string_view payload) {
+  const std::optional<LateEntry> entry = DecodeLateEntry(payload);
+  const auto* const late = entry ? std::get_if<LateWrites>(&*entry) : nullptr;
+  if (late == nullptr) return;
+  for (const OriginEntry& one : late->entries) {
+    late_writes_.push_back(one.payload);
+    Add(one);
+  }
 }
 
 void NeededRows::AddCommand(std::string_view command) {

@@ -35,6 +35,7 @@ class NeededRows {
   std::size_t key_count() const { return read_.size() + replaced_.size(); }
 
  private:
+  void AddLate(std::string_view payload);
   void AddRangesOf(const TxnOp& op);
   void AddRangesOf(const history::Step& step);
   void AddRange(std::string_view from, std::string_view to, std::uint64_t rows);
@@ -44,6 +45,7 @@ class NeededRows {
   std::vector<std::string_view> read_;
   std::vector<std::string_view> replaced_;
   std::vector<RangeToLoad> ranges_;
+  std::vector<Payload> late_writes_;  // keys point into them
 };
 
 }  // namespace quorate

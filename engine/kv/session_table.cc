@@ -204,6 +204,7 @@ bool SessionTable::IsRow(Table table, std::string_view key, std::string_view val
     case Table::kTombstone:
     case Table::kExpiry:
     case Table::kLost:
+    case Table::kLate:
     case Table::kHistory:
     case Table::kChanges:
     case Table::kChangeIndex:

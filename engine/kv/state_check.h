@@ -37,6 +37,7 @@ class StateCheck {
     std::uint64_t rows = 0;
     std::uint64_t sessions = 0;
     std::uint64_t history = 0;
+    std::uint64_t late = 0;
     std::uint64_t all = 0;
     std::uint64_t row_count = 0;
     Size size;

@@ -11,6 +11,7 @@
 #include "engine/kv/expire.h"
 #include "engine/kv/txn_batch.h"
 #include "engine/kv/v1/execute.h"
+#include "engine/late/applier.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/overlay.h"
 #include "engine/rows/row.h"
@@ -49,7 +50,7 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   if (!meta->has_value()) {
     for (const Table table :
          {Table::kRow, Table::kTombstone, Table::kExpiry, Table::kHistory, Table::kChanges,
-          Table::kChangeIndex, Table::kSession, Table::kSessionReply}) {
+          Table::kChangeIndex, Table::kSession, Table::kSessionReply, Table::kLate}) {
       const absl::StatusOr<MapPage> page =
           map.Scan(space, table, {}, std::nullopt, {.rows = 1, .bytes = 1});
       if (!page.ok()) return page.status();
@@ -78,17 +79,18 @@ absl::Status StateMachine::Reload() {
 }
 
 Digest StateMachine::digest() const {
-  return Digest{meta_.row_digest + meta_.session_digest +
+  return Digest{meta_.row_digest + meta_.session_digest + meta_.late.digest() +
                 (meta_.history ? meta_.history->digest : 0)};
 }
 
 Digest StateMachine::compared_digest() const {
   if (mode().mode != Mode::kStrong) return row_digest();
   const Digest compared = Chain(digest(), revision().value());
-  if (!meta_.history) return compared;
+  if (!meta_.history && meta_.late.empty()) return compared;
   std::string state;
   Encoder encoder(state);
-  Encode(*meta_.history, encoder);
+  if (meta_.history) Encode(*meta_.history, encoder);
+  if (!meta_.late.empty()) Encode(meta_.late, encoder);
   return DigestOf(state, compared.value);
 }
 
@@ -114,6 +116,7 @@ struct StateMachine::Round {
   const std::size_t results_before;
   RangeKeys collected;  // keys that the overlay points to
   TxnBatch batch;
+  LateApplier late{recorder, collected};
 };
 
 namespace {
@@ -161,7 +164,6 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kConfiguration:
       case EntryKind::kClusterVersion:
       case EntryKind::kRetireOrigin:
-      case EntryKind::kLate:
       case EntryKind::kRelease:  // of logs
         break;
       case EntryKind::kOpenSession:
@@ -189,6 +191,9 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kSetQuota:
         ApplyQuota(index, entry, round);
         break;
+      case EntryKind::kLate:
+        if (absl::Status done = ApplyLate(index, entry, round); !done.ok()) return done;
+        break;
       case EntryKind::kRestartHistory:
         if (round.meta.history) {
           const std::int64_t last =
@@ -198,11 +203,13 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
         }
         break;
     }
+    round.late.EndEntry();
     round.recorder.Commit();
     round.meta.applied = {index, entry.term};
   }
   if (!round.recorder.table().status().ok()) return round.recorder.table().status();
   round.recorder.table().Flush(round.changes);
+  if (absl::Status flushed = round.late.Flush(round.changes); !flushed.ok()) return flushed;
   // Rows, sessions and the entry they are as of in one batch: after a crash between two of them a
   // replayed command would be applied twice, or never.
   Flush(round.rows, round.changes, round.meta);
@@ -343,6 +350,7 @@ absl::Status StateMachine::ApplyStep(Index index, const Entry& entry, Round& rou
   if (next.era != round.meta.mode.era) {
     if (round.meta.merged != step->upto)
       return absl::DataLossError("an era ends, and the rows are not the merge of its cut");
+    round.late.OnComplete(*step);
     round.meta.merged = {};
     prepared_.Clear();
     round.meta.cleanup = {};
@@ -372,6 +380,12 @@ void StateMachine::ApplyQuota(Index index, const Entry& entry, Round& round) {
   round.results.push_back({index, index, Payload(Encode(reply))});
 }
 
+absl::Status StateMachine::ApplyLate(Index index, const Entry& entry, Round& round) {
+  const absl::StatusOr<LateReply> reply = round.late.Apply(entry.payload.bytes());
+  if (reply.ok()) round.results.push_back({index, index, Payload(Encode(*reply))});
+  return reply.status();
+}
+
 absl::StatusOr<bool> StateMachine::DropTombstone(const MapRow& listed, Round& round) {
   Version version;
   std::string_view key;
@@ -381,6 +395,7 @@ absl::StatusOr<bool> StateMachine::DropTombstone(const MapRow& listed, Round& ro
   const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(kept);
   if (!found.ok()) return found.status();
   if ((*found)->present() || (*found)->changed_by() != version) return false;
+  round.late.OnRemove(kept, **found);
   round.rows.Delete(kept, **found);
   return true;
 }
@@ -423,6 +438,7 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
     SOMETIMES(true, "expiry.collected");
   }
   AdvanceTo(date_ms, round.rows, round.meta);
+  round.late.OnCollect(collect->upto);
   if (collect->stores_horizon)
     round.meta.cleanup.horizon = std::max(meta.cleanup.horizon, collect->upto.value());
   return absl::OkStatus();
@@ -481,6 +497,7 @@ absl::Status StateMachine::DropOver(const Entry& entry, Round& round) {
     const std::string& kept = round.collected.emplace_back(key);
     const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(kept);
     if (!found.ok()) return found.status();
+    round.late.OnRemove(kept, **found);
     round.rows.Delete(kept, **found);
   }
   return over->size() < most ? DropInherited(most - over->size(), round) : absl::OkStatus();
@@ -657,7 +674,7 @@ absl::StatusOr<Digest> StateMachine::RecomputeDigest() const {
   REQUIRE(map_ != nullptr);
   std::uint64_t sum = 0;
   for (const Table table : {Table::kRow, Table::kHistory, Table::kChanges, Table::kChangeIndex,
-                            Table::kSession, Table::kSessionReply}) {
+                            Table::kSession, Table::kSessionReply, Table::kLate}) {
     const auto add = [&](const MapRow& row) -> absl::StatusOr<ScanStep> {
       sum += DigestOfMapRow(table, row.key, row.value);
       return ScanStep::kGoOn;

@@ -61,7 +61,7 @@ class StateMachine {
   std::uint64_t next_expiry_ms() const { return next_expiry_ms_; }
   // Rows that were to be over by then are absent, whatever the date.
   std::uint64_t expired_before() const { return meta_.expired_before; }
-  // Of rows, sessions and history; equal on every replica at equal applied index.
+  // Of rows, sessions, history, delete markers and the late list; equal on every replica at equal applied index.
   Digest digest() const;
   // Of the rows alone, tombstones and all.
   Digest row_digest() const { return Digest{meta_.row_digest}; }
@@ -162,6 +162,7 @@ class StateMachine {
   void ApplySwitch(Index index, const Entry& entry, Round& round);
   absl::Status ApplyStep(Index index, const Entry& entry, Round& round);
   static void ApplyQuota(Index index, const Entry& entry, Round& round);
+  static absl::Status ApplyLate(Index index, const Entry& entry, Round& round);
   absl::Status DropTombstones(const Entry& entry, Round& round);
   absl::Status StripValues(const Entry& entry, Round& round);
   absl::Status DropOver(const Entry& entry, Round& round);

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "engine/kv/state_machine.h"
+#include "engine/late/table.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 
@@ -18,9 +19,9 @@ namespace quorate {
 namespace {
 
 // Meta last: until then the space cannot be opened.
-constexpr std::array kOrder = {Table::kRow,     Table::kTombstone,    Table::kExpiry,
-                               Table::kHistory, Table::kChanges,      Table::kChangeIndex,
-                               Table::kSession, Table::kSessionReply, Table::kMeta};
+constexpr std::array kOrder = {
+    Table::kRow,         Table::kTombstone, Table::kExpiry,       Table::kHistory, Table::kChanges,
+    Table::kChangeIndex, Table::kSession,   Table::kSessionReply, Table::kLate,    Table::kMeta};
 constexpr std::uint8_t kFooter = 0;  // stands where a row's table would
 constexpr std::size_t kCrcBytes = 4;
 constexpr std::size_t kMostChunkBytes = std::size_t{1} << 30;
@@ -31,11 +32,13 @@ struct SentTally {
   std::uint64_t row_digest = 0;
   std::uint64_t session_digest = 0;
   std::uint64_t history_digest = 0;
+  std::uint64_t late_digest = 0;
   std::uint64_t unindexed = 0;  // tombstones and expiry times, minus the index rows that list them
 
   void Add(Table table, const MapRow& row, std::uint64_t digest) {
     if (table == Table::kSession || table == Table::kSessionReply) session_digest += digest;
     if (IsHistoryTable(table)) history_digest += digest;
+    if (table == Table::kLate) late_digest += digest;
     if (table == Table::kTombstone || table == Table::kExpiry) --unindexed;
     RowView view;
     if (table != Table::kRow || !DecodeRow(row.value, view)) return;
@@ -61,6 +64,8 @@ struct SentTally {
       return absl::DataLossError("the sessions do not match their digest");
     if (history_digest != meta.history.value_or(history::State{}).digest)
       return absl::DataLossError("the history does not match its digest");
+    if (late_digest != meta.late.digest())
+      return absl::DataLossError("the delete markers and the late list do not match their digest");
     if (unindexed != 0)
       return absl::DataLossError("the tombstone and expiry indexes do not match the rows");
     return absl::OkStatus();
@@ -81,6 +86,7 @@ std::string EncodePosition(const Position& position) {
   encoder.U64(position.tally.row_digest);
   encoder.U64(position.tally.session_digest);
   encoder.U64(position.tally.history_digest);
+  encoder.U64(position.tally.late_digest);
   encoder.U64(position.tally.unindexed);
   encoder.U64(position.sum);
   encoder.U8(static_cast<std::uint8_t>(position.at));
@@ -95,6 +101,7 @@ bool DecodePosition(std::string_view bytes, Position& position) {
   position.tally.row_digest = decoder.U64();
   position.tally.session_digest = decoder.U64();
   position.tally.history_digest = decoder.U64();
+  position.tally.late_digest = decoder.U64();
   position.tally.unindexed = decoder.U64();
   position.sum = decoder.U64();
   position.at = decoder.U8();
@@ -135,6 +142,8 @@ bool IsRowOf(Table table, std::string_view key, std::string_view value) {
     case Table::kChanges:
     case Table::kChangeIndex:
       return history::IsHistoryRow(table, key, value);
+    case Table::kLate:
+      return IsLateRow(key, value);
     case Table::kLost:
       return false;  // each node keeps its own
     case Table::kSession:
@@ -204,6 +213,7 @@ absl::StatusOr<bool> StateCheck::GoOn(const MapPort& map, std::size_t bytes) {
       }
       if (table == Table::kSession || table == Table::kSessionReply) sums_.sessions += digest;
       if (IsHistoryTable(table)) sums_.history += digest;
+      if (table == Table::kLate) sums_.late += digest;
       return ScanStep::kGoOn;
     };
     const std::string from = std::exchange(from_, {});
@@ -229,7 +239,8 @@ absl::Status StateCheck::Compare(const MapPort& map) const {
     return absl::DataLossError("the transferred state is not what was sent");
   if (sums_.rows != meta.row_digest || sums_.sessions != meta.session_digest ||
       sums_.history != meta.history.value_or(history::State{}).digest ||
-      sums_.row_count != meta.row_count || sums_.size != meta.size) {
+      sums_.row_count != meta.row_count || sums_.size != meta.size ||
+      sums_.late != meta.late.digest()) {
     return absl::DataLossError("the transferred state is not what its digest says");
   }
   return absl::OkStatus();

@@ -154,6 +154,8 @@ struct DeleteRangeOp {
     field("to", self.to, FieldRole::kOther);
   }
 };
+// It deletes no key. Like any range delete, it keeps earlier late writes from creating one (late/applier.h).
+inline constexpr DeleteRangeOp kRaiseFloorOp{"0", "0"};
 
 // The value is a decimal 64-bit integer, and an absent key counts as 0. The expiry time stays.
 // kOk: the sum as `number`. kNotANumber and kOverflow write nothing.

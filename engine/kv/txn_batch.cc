@@ -242,6 +242,7 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
   for (const auto& [key, write] : writes) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
+    if (!write.value()) rows.deletes().Add(key);
     if (!write.value() && !(*slot)->present()) continue;
     has_changed = true;
     if (write.lease != 0) {
@@ -274,6 +275,7 @@ absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Record
   if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
   const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, recorder);
   if (!has_changed.ok()) return has_changed.status();
+  if (effect.deletes_range) rows.deletes().AddRange();
   if (*has_changed) meta.revision = Next(meta.revision);
   recorder.Commit();
   return absl::OkStatus();

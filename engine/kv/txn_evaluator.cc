@@ -122,6 +122,7 @@ class TxnEvaluator {
   }
 
   void Run(const DeleteRangeOp& op, OpResult& result) {
+    effect_.deletes_range = true;
     for (auto key = FirstKey(op.from, op.to); key; key = NextKey(*key, op.to)) {
       Visit(*key);
       Erase(*key);

@@ -94,6 +94,7 @@ struct TxnEffect {
   std::size_t read_bytes = 0;      // of stored values
   const ClaimOp* claim = nullptr;  // the last one that ran
   BatchOp batch;                   // likewise
+  bool deletes_range = false;      // even an empty one
 
   // Keeps the allocated memory.
   void Reset(ReplyStatus status) {
@@ -103,6 +104,7 @@ struct TxnEffect {
     reply_bytes = 0;
     claim = nullptr;
     batch = {};
+    deletes_range = false;
   }
 };
 

@@ -23,7 +23,7 @@ void LateFields(auto& io, Value& x) {
   } else if constexpr (std::same_as<T, OriginEntry>) {
     io(x.stamp, x.payload);
   } else if constexpr (std::same_as<T, LateCursor>) {
-    io(x.origin, x.place);
+    io(x.origin, x.place, x.branch);
   } else if constexpr (std::same_as<T, LateEra>) {
     io(x.era, x.since, x.debtors, x.cursors);
   } else if constexpr (std::same_as<T, FallbackPolicy>) {
@@ -33,14 +33,16 @@ void LateFields(auto& io, Value& x) {
   } else if constexpr (std::same_as<T, MarkerSet>) {
     io(x.rows, x.highest);
   } else if constexpr (std::same_as<T, LateState>) {
-    io(x.eras, x.fallback, x.fallback_change, x.floor, x.marker_set, x.markers, x.old_markers,
-       x.list, x.applied, x.listed, x.lost);
+    io(x.eras, x.fallback, x.fallback_change, x.leaving, x.floor, x.marker_set, x.markers,
+       x.old_markers, x.list, x.applied, x.listed, x.lost, x.lost_cleared);
   } else if constexpr (std::same_as<T, LateWrites>) {
-    io(x.kind, x.era, x.origin, x.before, x.entries);
+    io(x.era, x.origin, x.branch, x.follows, x.end, x.lost, x.entries);
   } else if constexpr (std::same_as<T, SettleDebt>) {
     io(x.era, x.node, x.since);
   } else if constexpr (std::same_as<T, CancelDebts>) {
     io(x.node);
+  } else if constexpr (std::same_as<T, SetLeaving>) {
+    io(x.nodes);
   } else if constexpr (std::same_as<T, SetFallback>) {
     io(x.policy, x.follows, x.members);
   } else if constexpr (std::same_as<T, ClearLateList>) {
@@ -82,8 +84,7 @@ struct LateReader {
     return T();
   }
   void Read(Payload& payload) { payload = Payload(std::string(in.Bytes())); }
-  void Read(LateWrites::Kind& kind) { kind = UpTo(LateWrites::Kind::kListOnly); }
-  void Read(LateStatus& status) { status = UpTo(LateStatus::kForked); }
+  void Read(LateStatus& status) { status = UpTo(LateStatus::kNotOpen); }
   template <class T>
   void Read(T& x) {
     if constexpr (std::is_integral_v<T>) {
@@ -127,8 +128,9 @@ std::string EncodeLateEntry(const LateEntry& entry) {
 std::optional<LateEntry> DecodeLateEntry(std::string_view bytes) {
   Decoder in(bytes);
   const std::uint8_t tag = in.U8();
-  for (LateEntry entry : std::initializer_list<LateEntry>{LateWrites(), SettleDebt(), CancelDebts(),
-                                                          SetFallback(), ClearLateList()}) {
+  for (LateEntry entry :
+       std::initializer_list<LateEntry>{LateWrites(), SettleDebt(), CancelDebts(), SetFallback(),
+                                        ClearLateList(), SetLeaving()}) {
     if (entry.index() != tag) continue;
     std::visit(LateReader{in}, entry);
     if (in.done()) return entry;

@@ -21,22 +21,20 @@ inline Version FallbackBase(std::uint32_t era, Index applied) {
   return {.era = era, .ord = applied.value(), .origin = 0xffff};
 }
 
-// Consecutive entries of one origin's log, including its promises.
+// Consecutive entries of one origin's log, including its promises. If the cursor is at `follows`, they are decided, and it moves to `end`.
 struct LateWrites {
   // A proposer adds no entry once it has reached one of these, so that applying them is quick.
   static constexpr std::size_t kMaxWrites = 512;
   static constexpr std::size_t kMaxBytes = std::size_t{256} << 10;
 
-  enum class Kind : std::uint8_t {
-    kNext,      // those beyond the cursor are decided, if the era is open and there is no gap
-    kAfterGap,  // the same, but the entries from the cursor up to `before` are given up as unreadable
-    kListOnly,  // of another branch, or of an era that is not open: all are listed, and no cursor moves
-  };
   std::uint32_t era = 0;
   OriginId origin;
-  OriginPlace before;  // the first entry
+  NodeId branch =
+      {};  // see `LateCursor`; with one, the writes of an era that is not open are listed
+  OriginPlace follows;
+  OriginPlace end;
+  std::uint64_t lost = 0;  // entries that it skips because they are unreadable
   std::vector<OriginEntry> entries;
-  Kind kind = Kind::kNext;
 };
 // In constant time.
 std::size_t CountWrites(const OriginEntry& entry);
@@ -65,19 +63,24 @@ struct ClearLateList {
   std::uint64_t listed = 0;  // `LateState::listed` at that time
 };
 
-using LateEntry = std::variant<LateWrites, SettleDebt, CancelDebts, SetFallback, ClearLateList>;
+// While fallback is allowed, denies it to exactly these nodes, and gives each a debt.
+struct SetLeaving {
+  NodeSet nodes;
+};
+
+// Stored: do not reorder.
+using LateEntry =
+    std::variant<LateWrites, SettleDebt, CancelDebts, SetFallback, ClearLateList, SetLeaving>;
 
 // With any but kDone, the entry has changed nothing.
 enum class LateStatus : std::uint8_t {
   kDone,  // by this entry, or by a copy of it
   kMalformed,
-  kChanged,     // `follows`, `listed` or `since` is not the current one
-  kNotStrong,   // these three refuse to allow fallback
-  kHasHistory,  //
-  kFull,        // `LateState::is_full`
-  kNotOpen,     // these three refuse `LateWrites`
-  kGap,         // `before` is beyond the cursor
-  kForked,      // the chain at the cursor differs, or a timestamp before it is later than its own
+  kChanged,    // `follows`, `listed` or `since` is not the current one
+  kNotStrong,  // these three refuse to allow fallback
+  kHasHistory,
+  kFull,     // `LateState::is_full`
+  kNotOpen,  // the era of `LateWrites`
 };
 struct LateReply {
   LateStatus status = LateStatus::kDone;

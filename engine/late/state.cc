@@ -1,18 +1,21 @@
 #include "engine/late/state.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace quorate {
 
-OriginPlace LateEra::CursorOf(OriginId origin) const {
-  const auto found = std::ranges::find(cursors, origin, &LateCursor::origin);
-  return found == cursors.end() ? OriginPlace() : found->place;
+OriginPlace LateEra::CursorOf(OriginId origin, NodeId branch) const {
+  for (const LateCursor& cursor : cursors) {
+    if (cursor.origin == origin && cursor.branch == branch) return cursor.place;
+  }
+  return {};
 }
 
-void LateEra::SetCursor(OriginId origin, const OriginPlace& place) {
-  std::erase_if(cursors, [origin](const LateCursor& cursor) { return cursor.origin == origin; });
-  cursors.insert(std::ranges::lower_bound(cursors, origin, {}, &LateCursor::origin),
-                 {origin, place});
+void LateEra::SetCursor(OriginId origin, const OriginPlace& place, NodeId branch) {
+  std::erase_if(
+      cursors, [&](const LateCursor& one) { return one.origin == origin && one.branch == branch; });
+  cursors.push_back({origin, place, branch});
 }
 
 const LateEra* LateState::Find(std::uint32_t era) const {
@@ -23,6 +26,17 @@ const LateEra* LateState::Find(std::uint32_t era) const {
 LateEra* LateState::Find(std::uint32_t era) {
   const auto found = std::ranges::find(eras, era, &LateEra::era);
   return found == eras.end() ? nullptr : &*found;
+}
+
+LateEra& LateState::FindOrAdd(std::uint32_t era) {
+  const auto at = std::ranges::lower_bound(eras, era, {}, &LateEra::era);
+  return at != eras.end() && at->era == era ? *at : *eras.insert(at, LateEra{era});
+}
+
+bool LateState::is_full() const {
+  const auto has_debt = [](const LateEra& era) { return !era.debtors.empty(); };
+  return list.bytes > kMaxListBytes ||
+         std::cmp_greater_equal(std::ranges::count_if(eras, has_debt), kMaxEras);
 }
 
 bool LateState::IsOpen(std::uint32_t era) const {

@@ -3,8 +3,9 @@
 // Model: a *late write* was acknowledged outside the Raft log and outside the cut of its era: by a member that a switch left
 //   out, or by a node in fallback. An era is *open* while its late writes are accepted: while a member has a *debt* in it, or
 //   while it is the current one and allows fallback. A *cursor* is the last decided entry of one origin's log.
-// Invariants: eras and origins ascend. An era that is not open is forgotten, except the current one, in which fallback may be
-//   allowed again. Fallback is allowed only in a strong era, which then has no debt. No era is open while there is a history.
+// Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest kMaxEras
+//   strong ones with a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
+//   No era is open while there is a history.
 // Stored: part of the meta row; needs cluster version 6.
 #pragma once
 #include <cstddef>
@@ -18,7 +19,8 @@ namespace quorate {
 
 struct LateCursor {
   OriginId origin;
-  OriginPlace place;  // at a cut, the timestamp and the chain may be unknown: 0
+  OriginPlace place;
+  NodeId branch = {};  // 0: all holders share it; else the holder whose log has forked or has a gap
   friend bool operator==(const LateCursor&, const LateCursor&) = default;
 };
 
@@ -29,8 +31,8 @@ struct LateEra {
   std::vector<LateCursor> cursors = {};
   friend bool operator==(const LateEra&, const LateEra&) = default;
 
-  OriginPlace CursorOf(OriginId origin) const;  // {} if it has none
-  void SetCursor(OriginId origin, const OriginPlace& place);
+  OriginPlace CursorOf(OriginId origin, NodeId branch = {}) const;  // {} if it has none
+  void SetCursor(OriginId origin, const OriginPlace& place, NodeId branch = {});
 };
 
 struct FallbackPolicy {
@@ -60,26 +62,32 @@ struct LateState {
   std::vector<LateEra> eras;
   FallbackPolicy fallback;
   std::uint64_t fallback_change = 0;  // how often the policy was set
-  RowRank floor;                      // covers the deletes that have no marker
-  std::uint64_t marker_set = 0;       // the number of `markers`; `old_markers` has the one before
+  NodeSet leaving;               // members that are being removed; setting the policy empties it
+  RowRank floor;                 // covers the deletes that have no marker
+  std::uint64_t marker_set = 0;  // the number of `markers`; `old_markers` has the one before
   MarkerSet markers;
   MarkerSet old_markers;
   LateRows list;
   // Totals since the namespace was created.
-  std::uint64_t applied = 0;  // writes
-  std::uint64_t listed = 0;   // records, including the cleared ones
-  std::uint64_t lost = 0;     // origin entries that were skipped as unreadable
+  std::uint64_t applied = 0;       // writes
+  std::uint64_t listed = 0;        // records, including the cleared ones
+  std::uint64_t lost = 0;          // origin entries that were skipped as unreadable
+  std::uint64_t lost_cleared = 0;  // `lost` when the list was last cleared
   friend bool operator==(const LateState&, const LateState&) = default;
 
   const LateEra* Find(std::uint32_t era) const;
   LateEra* Find(std::uint32_t era);
+  LateEra& FindOrAdd(std::uint32_t era);
   bool IsOpen(std::uint32_t era) const;
   bool Owes(NodeId node, std::uint32_t era) const;
+  bool AllowsFallbackOn(NodeId node) const {
+    return fallback.is_allowed && !Contains(leaving, node);
+  }
   NodeSet Debtors() const;  // of all eras
   // Whether any era is open. Only then do deletes leave markers or raise the floor.
   bool is_open() const { return fallback.is_allowed || (!eras.empty() && !Debtors().empty()); }
   // It blocks a switch without a member and fallback, but never a drain.
-  bool is_full() const { return list.bytes > kMaxListBytes || eras.size() > kMaxEras; }
+  bool is_full() const;
   // Whether the namespace has never used late writes.
   bool empty() const { return eras.empty() && fallback_change == 0 && marker_set + listed == 0; }
   // Of Table::kLate.

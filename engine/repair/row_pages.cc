@@ -22,8 +22,8 @@ std::optional<std::string> DecodeBound(Decoder& in) {
 }  // namespace
 
 std::vector<RowRange> DigestedTables() {
-  return {{Table::kRow},         {Table::kHistory}, {Table::kChanges},
-          {Table::kChangeIndex}, {Table::kSession}, {Table::kSessionReply}};
+  return {{Table::kRow},     {Table::kHistory},      {Table::kChanges}, {Table::kChangeIndex},
+          {Table::kSession}, {Table::kSessionReply}, {Table::kLate}};
 }
 
 Payload EncodeRowRange(const RowRange& range) {

@@ -27,12 +27,15 @@ void ChangeIndexes(const MapRow& row, const std::optional<std::string>& value,
 
 StateBuilder::Sums StateBuilder::Sums::Of(const KvMeta& meta) {
   return {meta.row_digest, meta.session_digest, meta.history ? meta.history->digest : 0,
-          meta.row_count, meta.size};
+          meta.row_count,  meta.size,           meta.late.digest()};
 }
 
 void StateBuilder::Sums::Add(Table table, const MapRow& row, int sign) {
   const auto factor = static_cast<std::uint64_t>(sign);  // all sums are modulo 2^64
-  std::uint64_t& sum = table == Table::kRow ? rows : IsHistoryTable(table) ? history : sessions;
+  std::uint64_t& sum = table == Table::kRow    ? rows
+                       : IsHistoryTable(table) ? history
+                       : table == Table::kLate ? late
+                                               : sessions;
   sum += factor * DigestOfMapRow(table, row.key, row.value);
   RowView view;
   if (table != Table::kRow || !DecodeRow(row.value, view)) return;
@@ -47,8 +50,8 @@ void StateBuilder::Sums::Add(Table table, const MapRow& row, int sign) {
 template <class Change>
 StateBuilder::Outcome StateBuilder::Advance(const Change& change) {
   if (!machine_) {
-    if (!Matches(Table::kSession) || !Matches(Table::kHistory))
-      return absl::DataLossError("the sessions or the history are incomplete");
+    if (!Matches(Table::kSession) || !Matches(Table::kHistory) || !Matches(Table::kLate))
+      return absl::DataLossError("the sessions, the history or the late writes are incomplete");
     meta_.row_digest = sums_.rows;
     meta_.row_count = sums_.row_count;
     meta_.size = sums_.size;
@@ -283,11 +286,13 @@ bool StateBuilder::Matches(Table table) const {
   const Sums target = Sums::Of(meta_);
   if (table == Table::kRow) return sums_.rows == target.rows && sums_.row_count == target.row_count;
   if (IsHistoryTable(table)) return sums_.history == target.history;
+  if (table == Table::kLate) return sums_.late == target.late;
   return sums_.sessions == target.sessions;
 }
 
 bool StateBuilder::MatchesTarget() const {
-  return Matches(Table::kRow) && Matches(Table::kHistory) && Matches(Table::kSession);
+  return Matches(Table::kRow) && Matches(Table::kHistory) && Matches(Table::kSession) &&
+         Matches(Table::kLate);
 }
 
 }  // namespace quorate

@@ -34,6 +34,7 @@ class StateBuilder {
     std::uint64_t history = 0;
     std::uint64_t row_count = 0;
     Size size;
+    std::uint64_t late = 0;
 
     static Sums Of(const KvMeta& meta);
     // `sign` is 1, or -1 to take the row away.

@@ -38,7 +38,7 @@ absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) c
     const bool is_summary = DecodeRowSummary(*stored->bytes, summary);
     INVARIANT(is_summary);
     Take(summary.row, slot);
-    slot.SetSeen(summary.row.seen);
+    slot.CopyHeaderBytes(summary.row);
     slot.value_bytes_ = summary.value_bytes;
     slot.digest_was_ = summary.digest;
     return absl::OkStatus();
@@ -47,7 +47,7 @@ absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) c
   RowView row;
   if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
   Take(row, slot);
-  slot.SetSeen(row.seen);
+  slot.CopyHeaderBytes(row);
   return absl::OkStatus();
 }
 
@@ -168,7 +168,7 @@ void RowOverlay::Put(std::string_view key, Slot& slot, const Version& version,
 
 void RowOverlay::Store(std::string_view key, Slot& slot, const RowView& row) {
   std::string stored = EncodeRow(row);  // `row` may point into the slot
-  slot.SetSeen(row.seen);
+  slot.CopyHeaderBytes(row);
   BeforeChange(key, slot);
   slot.stored_ = std::move(stored);
   Take(row, slot);
@@ -182,6 +182,7 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
   slot.replaced_ = Version{};
   slot.refreshed_ = Version{};
   slot.seen_.clear();
+  slot.late_rank_.clear();
   std::string().swap(slot.stored_);
   slot.value_bytes_ = 0;
   slot.expiry_ms_ = 0;

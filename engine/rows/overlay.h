@@ -32,6 +32,18 @@
 
 namespace quorate {
 
+// What the commands of one entry have asked to delete, present or not. Late writes must not undo that.
+struct RequestedDeletes {
+  bool is_recording = false;
+  bool has_range = false;
+  std::vector<std::string_view> keys = {};
+
+  void Add(std::string_view key) {
+    if (is_recording) keys.push_back(key);
+  }
+  void AddRange() { has_range = is_recording; }
+};
+
 class RowOverlay {
  public:
   // Rows that were to be over by `date_ms` are.
@@ -68,7 +80,8 @@ class RowOverlay {
               .value = {},
               .replaced = replaced_,
               .refreshed = refreshed_,
-              .seen = seen_};
+              .seen = seen_,
+              .late_rank = late_rank_};
     }
     RowRank rank() const { return {version_, refreshed_}; }
     Version changed_by() const { return std::max(version_, refreshed_); }
@@ -81,8 +94,9 @@ class RowOverlay {
 
    private:
     friend class RowOverlay;
-    void SetSeen(std::string_view seen) {
-      if (!seen.empty() || !seen_.empty()) seen_ = seen;
+    void CopyHeaderBytes(const RowView& row) {
+      if (!row.seen.empty() || !seen_.empty()) seen_ = row.seen;
+      if (!row.late_rank.empty() || !late_rank_.empty()) late_rank_ = row.late_rank;
     }
 
     enum class Kind : std::uint8_t { kNone, kRow, kTombstone, kOver };
@@ -100,6 +114,7 @@ class RowOverlay {
     Version refreshed_;
     std::uint32_t flags_ = 0;
     std::string seen_;
+    std::string late_rank_;
     std::size_t value_bytes_ = 0;
     std::string stored_;
   };
@@ -164,6 +179,7 @@ class RowOverlay {
   void Store(std::string_view key, Slot& slot, const RowView& row);
   // Leaves nothing there, no tombstone either.
   void Delete(std::string_view key, Slot& slot);
+  RequestedDeletes& deletes() { return deletes_; }
 
   // It is later now. Requires: not earlier.
   void AdvanceTo(std::uint64_t date_ms);
@@ -205,6 +221,7 @@ class RowOverlay {
   Size growth_;
   bool is_tracking_ = false;
   std::vector<Undo> undo_;
+  RequestedDeletes deletes_;
 };
 
 }  // namespace quorate

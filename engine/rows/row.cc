@@ -30,6 +30,7 @@ std::string EncodeRow(const RowView& row) {
   }
   if ((row.flags & kRowRefreshed) != 0) EncodeVersion(row.refreshed, encoder);
   if ((row.flags & kRowSeen) != 0) encoder.Bytes(row.seen);
+  if ((row.flags & kRowLate) != 0) encoder.Bytes(row.late_rank);
   encoder.Raw(row.value);
   return out;
 }
@@ -47,6 +48,7 @@ bool DecodeRow(std::string_view bytes, RowView& row) {
   if ((flags & kRowRevisions) != 0) row.revisions = {number(), number(), number(), number()};
   row.refreshed = (flags & kRowRefreshed) != 0 ? DecodeVersion(decoder) : Version{};
   row.seen = (flags & kRowSeen) != 0 ? decoder.Bytes() : std::string_view();
+  row.late_rank = (flags & kRowLate) != 0 ? decoder.Bytes() : std::string_view();
   if (row.is_stub() && !row.tombstone()) return false;
   row.value = decoder.Rest();
   if (row.tombstone() && (!row.value.empty() || row.expiry_ms != 0)) return false;

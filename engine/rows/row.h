@@ -27,11 +27,12 @@ inline constexpr std::uint32_t kRowReplaces =
 inline constexpr std::uint32_t kRowRevisions = 4;  // `RowRevisions` stand before the value
 inline constexpr std::uint32_t kRowRefreshed =
     8;  // so does the version of the refresh that set its expiry time
-// These two need cluster version 6.
+// These need cluster version 6.
 inline constexpr std::uint32_t kRowSeen = 16;  // it lists the writes that it has seen
 inline constexpr std::uint32_t kRowStub = 32;  // with kRowTombstone: an expired value, not a delete
+inline constexpr std::uint32_t kRowLate = 64;  // it keeps the rank of a late write
 inline constexpr std::uint32_t kRowFlags =
-    kRowTombstone | kRowReplaces | kRowRevisions | kRowRefreshed | kRowSeen | kRowStub;
+    kRowTombstone | kRowReplaces | kRowRevisions | kRowRefreshed | kRowSeen | kRowStub | kRowLate;
 
 // Of a row that was written while its namespace kept a history (history/state.h).
 struct RowRevisions {
@@ -46,10 +47,11 @@ struct RowView {
   std::uint64_t expiry_ms = 0;
   std::uint32_t flags = 0;
   std::string_view value;
-  Version replaced = {};        // kRowReplaces; else {}
-  RowRevisions revisions = {};  // kRowRevisions; else {}
-  Version refreshed = {};       // kRowRefreshed; else {}
-  std::string_view seen = {};   // kRowSeen (eventual/seen.h); else empty
+  Version replaced = {};            // kRowReplaces; else {}
+  RowRevisions revisions = {};      // kRowRevisions; else {}
+  Version refreshed = {};           // kRowRefreshed; else {}
+  std::string_view seen = {};       // kRowSeen (eventual/seen.h); else empty
+  std::string_view late_rank = {};  // kRowLate (late/table.h); else empty
 
   Version changed_by() const { return std::max(version, refreshed); }
   bool tombstone() const { return (flags & kRowTombstone) != 0; }

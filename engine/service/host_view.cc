@@ -167,7 +167,8 @@ class HostView final : public NodeView {
                         .row_digest = machine->row_digest(),
                         .next_expiry_ms = machine->next_expiry_ms(),
                         .expired_before = meta.expired_before,
-                        .stored_history = meta.history};
+                        .stored_history = meta.history,
+                        .awaits_late_writes = meta.late.is_open()};
   }
   bool Includes(GroupId group, const Token& token) const override {
     const StateMachine& machine = MachineOf(group);

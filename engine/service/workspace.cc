@@ -37,6 +37,9 @@ TxnResult Workspace::Execute(const Txn& txn) {
     if (write.given) write.computed = std::string(*write.given);
     SetWritten(key, Content{std::move(write.computed), write.expiry_ms});
   }
+  if (effect.deletes_range && view_.meta().late.is_open() &&
+      std::ranges::count(range_deleters_, procedure_) == 0)
+    range_deleters_.push_back(procedure_);
   const auto is_count = [](const TxnOp& op) { return std::holds_alternative<CountOp>(op); };
   used_.covers_all_keys |= std::ranges::any_of(txn.then, is_count);
   has_counted_ |= std::ranges::any_of(txn.then, is_count);
@@ -76,12 +79,13 @@ void Workspace::SetWritten(std::string_view key, std::optional<Content> written)
 }
 
 void Workspace::Rollback() {
+  std::erase(range_deleters_, procedure_);
   for (auto& [key, written] : std::exchange(undo_, {})) SetWritten(key, std::move(written));
   undo_.clear();
 }
 
 Footprint Workspace::Checkpoint() {
-  used_.writes = !undo_.empty();
+  used_.writes = !undo_.empty() || std::ranges::count(range_deleters_, procedure_) > 0;
   undo_.clear();
   ++procedure_;
   return std::exchange(used_, {});
@@ -173,6 +177,7 @@ bool Workspace::is_wide() const {
 }
 
 bool Workspace::has_writes() const {
+  if (!range_deleters_.empty()) return true;
   return std::any_of(rows_.begin(), rows_.end(),
                      [](const auto& row) { return row.second.written.has_value(); });
 }
@@ -210,6 +215,7 @@ OwnedTxn Workspace::Compares() const {
 }
 
 void Workspace::AddWrites(OwnedTxn& txn) const {
+  if (!range_deleters_.empty()) txn.Add(kRaiseFloorOp);
   for (const auto& [key, row] : rows_) {
     if (!row.written) continue;
     const auto& [value, expiry_ms] = *row.written;

@@ -111,6 +111,8 @@ class Workspace final : public ProcedureRows, private TxnSource {
   std::size_t written_bytes_ = 0;
   std::int64_t added_keys_ = 0;
   bool has_counted_ = false;
+  // The procedures that have deleted a range while late writes may arrive. The commit must then raise the floor.
+  std::vector<std::size_t> range_deleters_;
   std::size_t procedure_ = 1;
   Footprint used_;  // by it
   std::optional<Duration> deadline_;

@@ -170,6 +170,10 @@ Error HistoryError(history::Status status) {
     case history::Status::kNoHistory:
       return Error(ErrorCode::kNoHistory,
                    "the namespace keeps no history; turn it on with SetHistory or NS.HISTORY");
+    case history::Status::kLateWrites:
+      return GenericError(
+          "cannot turn on the history while fallback is allowed or a member owes late writes; deny "
+          "fallback, and wait until all members have drained");
     case history::Status::kCompacted:
       return Error(ErrorCode::kCompacted, "the revision has been compacted");
     case history::Status::kFutureRevision:

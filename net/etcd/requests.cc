@@ -87,6 +87,7 @@ Status StatusOf(const Rpc& rpc, history::Status status) {
     case history::Status::kMalformed:
       return ServerError(Code::kInvalidArgument, "too many operations in txn request");
     case history::Status::kNoHistory:
+    case history::Status::kLateWrites:
       return NoHistory(rpc);
     case history::Status::kCompacted:
       return ServerError(Code::kOutOfRange, "mvcc: required revision has been compacted");

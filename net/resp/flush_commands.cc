@@ -29,13 +29,13 @@ class NamespaceFlush {
                            state->stored_rows <= kMaxAtomicFlush.rows &&
                            state->size.bytes <= kMaxAtomicFlush.bytes &&
                            call_->node().view.cluster_version() >= kClusterVersion3;
-    if (!is_atomic) return ReadPage("");
+    if (!is_atomic) return BeginPages();
     Submit({DeleteRangeOp{}},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
              const auto* const done = std::get_if<TxnResult>(&result.body);
              const bool needs_pages = result.outcome.refusal == Refusal::kWrongMode ||
                                       (done != nullptr && done->status == ReplyStatus::kTooBig);
-             if (needs_pages) return flush.ReadPage("");
+             if (needs_pages) return flush.BeginPages();
              if (!flush.ReportsFailure(result, out)) flush.EndNamespace(out);
            });
   }
@@ -52,6 +52,17 @@ class NamespaceFlush {
         [flush = *this, next](const service::Result& result, ValueWriter& out) mutable {
           next(flush, result, out);
         });
+  }
+
+  // The pages cannot delete the keys that only late writes have.
+  void BeginPages() const {
+    const std::optional<StateSummary> state = call_->node().view.StateOf(groups_.back());
+    if (!state || !state->awaits_late_writes) return ReadPage("");
+    Submit({kRaiseFloorOp}, [](NamespaceFlush& flush, const service::Result& result,
+                               ValueWriter& out) {
+      if (result.outcome.refusal == Refusal::kWrongMode || !flush.ReportsFailure(result, out))
+        flush.ReadPage("");
+    });
   }
 
   void ReadPage(std::string_view from) const {

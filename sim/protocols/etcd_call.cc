@@ -23,6 +23,7 @@ struct EtcdError {
 EtcdError EtcdErrorFor(history::Status status) {
   switch (status) {
     case history::Status::kNoHistory:
+    case history::Status::kLateWrites:
       return {Code::kFailedPrecondition, "NOHISTORY "};
     case history::Status::kCompacted:
       return {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};

@@ -25,7 +25,8 @@ bool HasGivenUpBranch(const DiskCopy& copy) {
 bool CanBeMerged(std::vector<DiskCopy> copies, const CopyContext& context) {
   const auto needs_identical_copy = [](const std::string& row) {
     const auto table = static_cast<Table>(row.front());
-    return table == Table::kSession || table == Table::kSessionReply || IsHistoryTable(table);
+    return table == Table::kSession || table == Table::kSessionReply || IsHistoryTable(table) ||
+           table == Table::kLate;
   };
   std::uint64_t compacted = 0;
   for (const DiskCopy& copy : copies) compacted = std::max(compacted, copy.logs.at({}).start);

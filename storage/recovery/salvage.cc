@@ -106,7 +106,7 @@ absl::Status WriteSalvaged(const SalvagedState& state, const LogStart& start, Ma
   const MapSpace space{state.space.group, start.generation};
   for (const Table table :
        {Table::kRow, Table::kSession, Table::kSessionReply, Table::kTombstone, Table::kExpiry,
-        Table::kLost, Table::kHistory, Table::kChangeIndex, Table::kChanges}) {
+        Table::kLost, Table::kHistory, Table::kChangeIndex, Table::kChanges, Table::kLate}) {
     for (std::optional<std::string> from = ""; from;) {
       absl::StatusOr<MapPage> page =
           state.store.map.Scan(state.space, table, *from, std::nullopt, kScanPage);

@@ -1,5 +1,6 @@
 #include "storage/recovery/salvage_state.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
@@ -7,6 +8,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "engine/history/table.h"
+#include "engine/late/table.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 #include "storage/keys.h"
@@ -18,6 +20,7 @@ namespace {
 constexpr std::array kRowTables = {Table::kRow};
 constexpr std::array kHistoryTables = {Table::kHistory, Table::kChanges, Table::kChangeIndex};
 constexpr std::array kSessionTables = {Table::kSession, Table::kSessionReply};
+constexpr std::array kLateTables = {Table::kLate};
 
 std::string QuotedKey(const std::string& key) { return "\"" + absl::CHexEscape(key) + "\""; }
 
@@ -104,6 +107,28 @@ absl::Status DropHistory(SalvagedState& salvaged, LeaseChoice leases) {
   return status;
 }
 
+// Keeps the readable part of the late list. The floor takes the place of the markers.
+absl::Status RecountLateList(SalvagedState& salvaged) {
+  LateState& late = salvaged.meta.late;
+  const std::uint64_t records = std::exchange(late.list, {}).count;
+  late.floor = std::max({late.floor, late.markers.highest, late.old_markers.highest});
+  late.markers = late.old_markers = {};
+  const std::string prefix = TablePrefix(salvaged.space, Table::kLate);
+  absl::Status status = salvaged.store.kv->Write({KvDeleteRange{prefix, prefix + kLateListPrefix}});
+  const auto count = [&late](const MapRow& row) -> absl::StatusOr<ScanStep> {
+    ++late.list.count;
+    late.list.bytes += row.key.size() + row.value.size();
+    late.list.digest += DigestOfMapRow(Table::kLate, row.key, row.value);
+    return ScanStep::kGoOn;
+  };
+  status.Update(ScanRows(salvaged.store.map, salvaged.space,
+                         {Table::kLate, {}, std::nullopt, kScanPage}, count));
+  late.listed = std::max(late.listed, late.list.count);
+  if (late.list.count < records)
+    salvaged.losses.push_back(absl::StrCat(records - late.list.count, " listed late writes"));
+  return status;
+}
+
 bool HasLostRange(const StateCopy& copy, Table table) {
   const std::string prefix = TablePrefix(copy.space, table);
   return copy.store->lost.FirstIn(prefix, AfterPrefix(prefix)) != nullptr;
@@ -120,6 +145,7 @@ absl::Status RepairDamaged(const StateCopy& copy, std::span<const StateCopy> oth
   };
   const bool has_sessions = fill_exactly(kSessionTables, found.session_digest);
   const bool has_history = fill_exactly(kHistoryTables, found.history ? found.history->digest : 0);
+  const bool has_late = fill_exactly(kLateTables, found.late.digest());
   bool has_rows = fill_exactly(kRowTables, found.row_digest);
   if (!has_rows) {
     losses = merge.FillRows(found.mode.mode);
@@ -143,6 +169,7 @@ absl::Status RepairDamaged(const StateCopy& copy, std::span<const StateCopy> oth
   }
   status.Update(merge.status());
   if (!has_rows) state.store.lost = copy.store->lost;
+  if (!has_late) status.Update(RecountLateList(state));
   if (!has_sessions) {
     state.meta.session_digest = 0;
     for (const Table table : kSessionTables) status.Update(ClearTable(state, table));

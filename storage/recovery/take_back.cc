@@ -35,10 +35,12 @@ absl::Status ForEachRowOfState(const MapPort& map, const MapSpace& space, TakeCh
   if (stored && !DecodeMeta(*stored, meta)) return absl::DataLossError("the meta row is malformed");
   // Each digest is a sum, from which the rows are subtracted.
   std::uint64_t history = meta.history ? meta.history->digest : 0;
+  std::uint64_t late = meta.late.digest();
   for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply, Table::kLost,
-                            Table::kHistory, Table::kChangeIndex, Table::kChanges}) {
+                            Table::kHistory, Table::kChangeIndex, Table::kChanges, Table::kLate}) {
     std::uint64_t& unseen = table == Table::kRow    ? meta.row_digest
                             : IsHistoryTable(table) ? history
+                            : table == Table::kLate ? late
                                                     : meta.session_digest;
     const auto on_row = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
       if (table != Table::kLost) unseen -= DigestOfMapRow(table, row.key, row.value);
@@ -50,7 +52,7 @@ absl::Status ForEachRowOfState(const MapPort& map, const MapSpace& space, TakeCh
     absl::Status scanned = ScanRows(map, space, {table, {}, std::nullopt, kScanPage}, on_row);
     if (!scanned.ok()) return scanned;
   }
-  if (meta.row_digest != 0 || meta.session_digest != 0 || history != 0)
+  if (meta.row_digest != 0 || meta.session_digest != 0 || history != 0 || late != 0)
     return absl::DataLossError("the rows do not match the digests of their state");
   return stored ? take({Table::kMeta, std::string(kMetaKey), stored}) : absl::OkStatus();
 }

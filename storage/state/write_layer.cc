@@ -26,7 +26,7 @@ std::string_view PartitionOf(std::string_view key) {
   if (table.empty()) return key;
   const auto kind = static_cast<Table>(table.back());
   if (kind == Table::kChangeIndex) return key.substr(0, table.size() + 1 + sizeof(std::uint64_t));
-  return IsHistoryTable(kind) ? key.substr(0, table.size() + 1) : table;
+  return IsHistoryTable(kind) || kind == Table::kLate ? key.substr(0, table.size() + 1) : table;
 }
 
 std::size_t SizeOfWrite(const KvRowView& write) {

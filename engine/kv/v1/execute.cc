@@ -59,6 +59,7 @@ std::string Write(const Execution& x, Slot& slot) {
 }
 
 std::string DeleteRow(const Execution& x, Slot& slot) {
+  x.rows.deletes().Add(x.command.key);
   if (!slot.present()) return FoundInstead(x, ReplyStatus::kNotFound, slot);
   x.rows.Delete(x.command.key, slot);
   x.revision = Next(x.revision);
@@ -151,6 +152,7 @@ absl::StatusOr<std::string> RunBatch(const Execution& x) {
     if (!found.ok()) return found.status();
     Slot& slot = **found;
     key_bytes += write.key.size() + 8;
+    if (!write.value.has_value()) x.rows.deletes().Add(write.key);
     changed |= write.value.has_value() || slot.present();
     if (write.value.has_value()) {
       x.rows.Put(write.key, slot, x.version, *write.value, write.expiry_ms);

@@ -1,0 +1,296 @@
+#include "engine/late/applier.h"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "engine/eventual/seen.h"
+#include "engine/mode/switch.h"
+
+namespace quorate {
+namespace {
+
+OriginPlace PlaceAfterLate(OriginPlace place, std::span<const OriginEntry> entries) {
+  for (const OriginEntry& entry : entries)
+    place = {Next(place.seq), entry.stamp, ChainOf(place.chain, Next(place.seq), entry)};
+  return place;
+}
+
+}  // namespace
+
+struct LateApplier::Write : EventualWrite {
+  Version made;  // the version of its origin entry
+  bool is_fallback = false;
+
+  RowRank rank() const { return is_fallback ? RowRank{replaced, made} : RankOf(made, *this); }
+};
+
+LateApplier::LateApplier(history::Recorder& recorder, RangeKeys& keys)
+    : recorder_(recorder),
+      rows_(recorder.rows()),
+      meta_(recorder.meta()),
+      state_(meta_.late),
+      keys_(keys),
+      table_(rows_.map(), rows_.space(), state_),
+      was_open_(state_.is_open()) {
+  rows_.deletes().is_recording = was_open_;
+}
+
+// ---- other entries ---------------------------------------------------------------------------------------------
+
+void LateApplier::OnComplete(const SwitchStep& step) {
+  if (!meta_.mode.absent.empty()) {
+    state_.eras.push_back({meta_.mode.era, index(), meta_.mode.absent});
+    for (const OriginEnd& end : step.ends) state_.eras.back().SetCursor(end.origin, end.place);
+  }
+  if (meta_.cleanup.horizon != 0) OnCollect(Stamp(meta_.cleanup.horizon));
+}
+
+void LateApplier::OnCollect(Stamp upto) {
+  if (state_.is_open()) RaiseFloor({meta_.mode.era, upto.value(), 0xffff});
+}
+
+void LateApplier::OnRemove(std::string_view key, const RowOverlay::Slot& slot) {
+  if (!was_open_ || meta_.mode.mode != Mode::kStrong) return;
+  const RowView row = slot.header();
+  table_.AddMarker(key, row.tombstone() ? row : StubOf(row));
+}
+
+void LateApplier::EndEntry() {
+  if (state_.eras.empty()) return;
+  RequestedDeletes& deletes = rows_.deletes();
+  if (deletes.has_range) RaiseFloor(version());
+  for (const std::string_view key : deletes.keys)
+    table_.AddMarker(key, {.version = version(), .flags = kRowTombstone, .value = {}});
+  ForgetClosedEras();
+  const bool is_open = state_.is_open();
+  if (std::exchange(was_open_, is_open) && !is_open) table_.DropMarkers();
+  deletes = {.is_recording = is_open};
+}
+
+// A branch cursor is how a restored node learns that its fallback writes are listed.
+void LateApplier::ForgetClosedEras() {
+  const auto is_branch = [](const LateCursor& cursor) { return cursor.branch != NodeId(); };
+  std::size_t kept = 0;
+  for (auto era = state_.eras.end(); era != state_.eras.begin();) {
+    --era;
+    if (!era->debtors.empty() || era->era == meta_.mode.era) continue;
+    const bool is_needed = IsStrongEra(era->era) && std::ranges::any_of(era->cursors, is_branch);
+    if (!is_needed || ++kept > LateState::kMaxEras) era = state_.eras.erase(era);
+  }
+}
+
+absl::Status LateApplier::Flush(std::vector<MapChange>& changes) {
+  table_.Flush(changes);
+  return table_.status();
+}
+
+void LateApplier::RaiseFloor(const Version& version) {
+  state_.floor = std::max(state_.floor, RowRank{version});
+}
+
+// The modes alternate.
+bool LateApplier::IsStrongEra(std::uint32_t era) const {
+  return (era % 2 == meta_.mode.era % 2) == (meta_.mode.mode == Mode::kStrong);
+}
+
+// ---- debts, the policy and the list ----------------------------------------------------------------------------
+
+absl::StatusOr<LateReply> LateApplier::Apply(std::string_view payload) {
+  const std::uint64_t records = state_.list.count;
+  LateStatus status = LateStatus::kMalformed;
+  if (const std::optional<LateEntry> entry = DecodeLateEntry(payload))
+    status = std::visit([this](const auto& one) { return Run(one); }, *entry);
+  if (!status_.ok()) return status_;
+  EndEntry();
+  return LateReply{status, state_, state_.list.count == 0 ? records : 0};
+}
+
+LateStatus LateApplier::Run(const SettleDebt& settle) {
+  if (!state_.Owes(settle.node, settle.era)) return LateStatus::kDone;
+  LateEra& era = *state_.Find(settle.era);
+  if (era.since != settle.since) return LateStatus::kChanged;
+  Remove(era.debtors, settle.node);
+  return LateStatus::kDone;
+}
+
+LateStatus LateApplier::Run(const CancelDebts& cancel) {
+  for (LateEra& era : state_.eras) Remove(era.debtors, cancel.node);
+  return LateStatus::kDone;
+}
+
+LateStatus LateApplier::Run(const SetFallback& set) {
+  if (set.follows != state_.fallback_change) {
+    const bool is_copy = set.follows + 1 == state_.fallback_change && set.policy == state_.fallback;
+    return is_copy ? LateStatus::kDone : LateStatus::kChanged;
+  }
+  if (set.policy.is_allowed) {
+    if (meta_.mode.mode != Mode::kStrong) return LateStatus::kNotStrong;
+    if (meta_.history) return LateStatus::kHasHistory;
+    if (state_.is_full()) return LateStatus::kFull;
+    // Deletes have left no markers so far, and a node that was restored from a copy may have an earlier base.
+    if (!was_open_) RaiseFloor(version());
+    state_.FindOrAdd(meta_.mode.era).debtors.clear();
+  } else if (state_.fallback.is_allowed) {
+    state_.eras.back().since = index();
+    state_.eras.back().debtors = set.members;
+  }
+  state_.fallback = set.policy;
+  state_.leaving.clear();
+  ++state_.fallback_change;
+  return LateStatus::kDone;
+}
+
+LateStatus LateApplier::Run(const SetLeaving& leaving) {
+  if (!state_.fallback.is_allowed || leaving.nodes == state_.leaving) return LateStatus::kDone;
+  state_.leaving = state_.eras.back().debtors = leaving.nodes;
+  state_.eras.back().since = index();
+  return LateStatus::kDone;
+}
+
+LateStatus LateApplier::Run(const ClearLateList& clear) {
+  if (clear.listed != state_.listed) return LateStatus::kChanged;
+  table_.ClearList();
+  state_.lost_cleared = state_.lost;
+  return LateStatus::kDone;
+}
+
+// ---- late writes -----------------------------------------------------------------------------------------------
+
+LateStatus LateApplier::Run(const LateWrites& late) {
+  const bool may_list =
+      late.branch != NodeId() && late.era <= meta_.mode.era && IsStrongEra(late.era);
+  if (!state_.IsOpen(late.era) && !may_list) return LateStatus::kNotOpen;
+  const LateEra* const era = state_.Find(late.era);
+  const OriginPlace cursor =
+      era == nullptr ? OriginPlace() : era->CursorOf(late.origin, late.branch);
+  if (cursor != late.follows) return LateStatus::kChanged;
+  std::vector<EventualWrites> decoded(late.entries.size());
+  std::vector<std::string_view> keys;
+  for (std::size_t i = 0; i < decoded.size(); ++i) {
+    if (!DecodeWrites(late.entries[i].payload.bytes(), decoded[i])) return LateStatus::kMalformed;
+    for (EventualWrite& write : decoded[i])
+      keys.push_back(write.key = keys_.emplace_back(write.key));
+  }
+  if (meta_.mode.mode == Mode::kStrong) rows_.PrefetchKeys(keys, ReadNeed::kSummary);
+  displaced_bytes_ = 0;
+  OriginPlace end = late.end;
+  bool may_stop = true;
+  for (std::size_t i = 0; i < decoded.size(); ++i) {
+    // The places within the entries are known only if these continue the cursor's chain.
+    if (displaced_bytes_ > kMaxDisplacedBytes && std::exchange(may_stop, false) &&
+        PlaceAfterLate(late.follows, late.entries) == late.end) {
+      end = PlaceAfterLate(late.follows, std::span(late.entries).first(i));
+      break;
+    }
+    const Version made = VersionOf(late.era, late.origin, late.entries[i].stamp);
+    bool has_changed = false;
+    for (const EventualWrite& write : decoded[i])
+      has_changed |= Decide({write, made, IsStrongEra(late.era)});
+    if (has_changed) meta_.revision = Next(meta_.revision);
+    recorder_.Commit();
+  }
+  state_.FindOrAdd(late.era).SetCursor(late.origin, end, late.branch);
+  state_.lost += late.lost;
+  return LateStatus::kDone;
+}
+
+bool LateApplier::Decide(const Write& write) {
+  const RowRank rank = write.rank();
+  // A base beyond this entry is from a log that the cluster has lost.
+  const bool is_unordered =
+      !state_.IsOpen(write.made.era) || (write.is_fallback && rank.version >= version());
+  if (is_unordered || meta_.mode.mode != Mode::kStrong) {
+    List(write, is_unordered ? LateReason::kUnordered : LateReason::kEventual);
+    return false;
+  }
+  RowOverlay::Slot* const slot = FindRow(write.key, ReadNeed::kSummary);
+  if (slot == nullptr) return false;
+  RowView last = slot->header();
+  if (!slot->present()) {
+    if (!last.tombstone()) last = StubOf(last);
+    const RowView marker = table_.FindMarker(write.key);
+    if (LateRankOf(marker) >= LateRankOf(last)) last = marker;
+  }
+  const bool is_under_floor = !slot->present() && LateRankOf(last) <= state_.floor;
+  if (is_under_floor && rank <= state_.floor) {
+    List(write, LateReason::kBelowFloor);
+  } else if (rank <= LateRankOf(last)) {
+    // A holder with a branch cursor may submit a write that was applied before.
+    if (rank != LateRankOf(last)) List(write, LateReason::kOutranked, WriterOf(last));
+  } else if (write.is_refresh && !slot->present()) {
+    List(write, LateReason::kExpired);
+  } else {
+    if (!is_under_floor && !last.is_stub() && !WasSeen(write, last)) ListDisplaced(write, last);
+    return status_.ok() && Store(write, *slot);
+  }
+  return false;
+}
+
+bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
+  ++state_.applied;
+  const std::string rank = EncodeLateRank(write.rank());
+  const RowView row{.version = version(),
+                    .expiry_ms = write.expiry_ms,
+                    .flags = kRowLate | (write.value ? 0 : kRowTombstone),
+                    .value = write.value.value_or(""),
+                    .late_rank = rank};
+  if (write.value) {
+    rows_.Store(write.key, slot, row);
+    return true;
+  }
+  table_.AddMarker(write.key, row);
+  if (!slot.present()) return false;
+  rows_.Delete(write.key, slot);
+  return true;
+}
+
+// Of a refreshed row, it is the write of the value.
+ConflictWrite LateApplier::WriterOf(const RowView& row) const {
+  const RowRank rank = LateRankOf(row);
+  const bool is_fallback = rank.refreshed != Version{} && IsStrongEra(rank.refreshed.era);
+  return {.version = is_fallback ? rank.refreshed : rank.version,
+          .is_delete = row.tombstone() && !row.is_stub(),
+          .is_strong = !is_fallback && IsStrongEra(rank.version.era)};
+}
+
+// Requires: the write outranks `last`.
+bool LateApplier::WasSeen(const Write& write, const RowView& last) const {
+  const ConflictWrite writer = WriterOf(last);
+  const Version own = write.is_refresh ? write.value_version : write.made;
+  if (writer.is_strong || writer.version.origin == own.origin) return true;
+  if (write.is_fallback) return last.version < write.replaced;
+  if (last.version.era < write.made.era) return true;
+  return writer.version.era == own.era &&
+         HasSeen({own, write.replaced, write.seen}, writer.version);
+}
+
+void LateApplier::List(const Write& write, LateReason reason, const ConflictWrite& winner) {
+  table_.List({.key = std::string(write.key),
+               .loser = {write.made, !write.value},
+               .winner = winner,
+               .value = std::optional<std::string>(write.value),
+               .late = reason,
+               .expiry_ms = write.expiry_ms});
+}
+
+void LateApplier::ListDisplaced(const Write& write, const RowView& last) {
+  Write displaced{{.key = write.key, .value = {}, .expiry_ms = last.expiry_ms, .replaced = {}},
+                  WriterOf(last).version};
+  if (!last.tombstone()) {
+    const RowOverlay::Slot* const slot = FindRow(write.key, ReadNeed::kValue);
+    if (slot == nullptr) return;
+    displaced.value = slot->value();
+    displaced_bytes_ += slot->value_bytes().value_or(0);
+  }
+  List(displaced, LateReason::kDisplaced, {write.made, !write.value});
+}
+
+RowOverlay::Slot* LateApplier::FindRow(std::string_view key, ReadNeed need) {
+  if (!status_.ok()) return nullptr;
+  const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key, need);
+  status_ = slot.status();
+  return slot.value_or(nullptr);
+}
+
+}  // namespace quorate

@@ -1,0 +1,80 @@
+// engine/late/applier.h — decides late writes, within one batch of the state machine.
+//
+// Model: a late write is applied if its rank exceeds that of its key, and is listed otherwise.
+//   * An eventual write has its usual rank. A fallback write ranks by its base, and then by its timestamp.
+//   * A key has the rank of its last write, whether that is in a row or in a marker. An absent key has at least the floor.
+//   * An applied write gets the version of its entry, keeps its rank, and ignores the quota. Each origin entry that changes
+//     what clients read raises the revision. A value or a delete that the write replaces unseen is listed.
+//   * A refresh of an absent key is listed. So is every write that arrives in an eventual era, where replicas differ.
+//   The floor rises with range deletes, collections and dropped markers, and when an era opens.
+// Invariants: no verdict depends on the batches, or on which expired rows and tombstones are still stored.
+// Errors: the state store's.
+#pragma once
+#include <cstddef>
+#include <string_view>
+#include <vector>
+
+#include "engine/history/recorder.h"
+#include "engine/late/entry.h"
+#include "engine/late/table.h"
+
+namespace quorate {
+
+struct SwitchStep;
+
+class LateApplier {
+ public:
+  // An entry decides no further origin entry once the values that it has displaced exceed this.
+  static constexpr std::size_t kMaxDisplacedBytes = std::size_t{4} << 20;
+
+  // `keys` gets those that the overlay points to.
+  LateApplier(history::Recorder& recorder, RangeKeys& keys);
+
+  // All of these are about the entry after `KvMeta::applied`.
+  absl::StatusOr<LateReply> Apply(std::string_view payload);
+  // Before the meta row changes for the new era.
+  void OnComplete(const SwitchStep& step);
+  void OnCollect(Stamp upto);
+  // Before an expired row or a tombstone is removed.
+  void OnRemove(std::string_view key, const RowOverlay::Slot& slot);
+  // After each entry of any kind.
+  void EndEntry();
+
+  absl::Status Flush(std::vector<MapChange>& changes);
+
+ private:
+  struct Write;
+
+  LateStatus Run(const LateWrites& late);
+  LateStatus Run(const SettleDebt& settle);
+  LateStatus Run(const CancelDebts& cancel);
+  LateStatus Run(const SetFallback& set);
+  LateStatus Run(const ClearLateList& clear);
+  LateStatus Run(const SetLeaving& leaving);
+
+  // These return whether clients can see a change.
+  bool Decide(const Write& write);
+  bool Store(const Write& write, RowOverlay::Slot& slot);
+  void List(const Write& write, LateReason reason, const ConflictWrite& winner = {});
+  void ListDisplaced(const Write& write, const RowView& last);
+  bool WasSeen(const Write& write, const RowView& last) const;
+  ConflictWrite WriterOf(const RowView& row) const;
+  RowOverlay::Slot* FindRow(std::string_view key, ReadNeed need);
+  void ForgetClosedEras();
+  void RaiseFloor(const Version& version);
+  bool IsStrongEra(std::uint32_t era) const;
+  Index index() const { return Next(meta_.applied.index); }
+  Version version() const { return {meta_.mode.era, index().value(), 0}; }
+
+  history::Recorder& recorder_;
+  RowOverlay& rows_;
+  KvMeta& meta_;
+  LateState& state_;
+  RangeKeys& keys_;
+  LateTable table_;
+  bool was_open_;                    // before this entry
+  std::size_t displaced_bytes_ = 0;  // by this entry
+  absl::Status status_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,75 @@
+// engine/late/table.h — the delete markers and the late list, and the changes to them within one batch of entries.
+//
+// Model: the first byte of a key in Table::kLate says what it is.
+//     'a' or 'b', key → a tombstone or a stub   a marker of an even or odd set
+//     'l', position   → a record                of the late list
+//   A full set of markers becomes the old one, and the set before it gives way to the floor. A set, and the list, are each
+//   deleted as one range, so that takes constant time.
+// Stored: do not change the layouts. Errors: the first one is kept in `status`, and reads then find nothing.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/eventual/conflict.h"
+#include "engine/late/state.h"
+#include "engine/rows/row.h"
+
+namespace quorate {
+
+inline constexpr char kLateListPrefix = 'l';
+
+std::string EncodeLateRank(const RowRank& rank);
+// What a late write must exceed to replace this row or marker.
+RowRank LateRankOf(const RowView& row);
+// nullopt: the row is a marker, or malformed.
+std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view value);
+bool IsLateRow(std::string_view key, std::string_view value);
+// A page without members. The store scans only forwards, so `is_latest` gets the first page, without values.
+absl::StatusOr<ConflictReport> ListLateRecords(const MapPort& map, const MapSpace& space,
+                                               const LateState& state, const ConflictQuery& query);
+
+class LateTable {
+ public:
+  // Of one set.
+  static constexpr std::uint64_t kMaxMarkers = 500'000;
+  static constexpr std::uint64_t kMaxMarkerBytes = std::uint64_t{128} << 20;
+
+  // It keeps the floor, the totals and the digests in `state`.
+  LateTable(const MapPort& map, const MapSpace& space, LateState& state)
+      : map_(map), space_(space), state_(state) {}
+
+  // Its version is {} if there is none. Valid until the next call.
+  RowView FindMarker(std::string_view key);
+  // Does nothing unless it outranks the floor and the key's marker.
+  void AddMarker(std::string_view key, RowView marker);
+  void DropMarkers();
+  // Does nothing if its position is listed already.
+  void List(const Conflict& record);
+  void ClearList() { Drop(kLateListPrefix, state_.list); }
+
+  // Puts its range deletes at the front of `changes`.
+  void Flush(std::vector<MapChange>& changes);
+  const absl::Status& status() const { return status_; }
+
+ private:
+  std::optional<std::string> Get(const std::string& key, const LateRows& rows);
+  void Insert(std::string key, std::string value, LateRows& rows);
+  void Drop(char prefix, LateRows& rows);
+  void StartMarkerSet();
+
+  const MapPort& map_;
+  const MapSpace& space_;
+  LateState& state_;
+  std::map<std::string, std::string> staged_;
+  std::set<char> dropped_;
+  std::optional<std::string> marker_;  // that was found last
+  bool is_marker_old_ = false;
+  absl::Status status_;
+};
+
+}  // namespace quorate
