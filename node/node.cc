@@ -400,7 +400,8 @@ ProcessFacts Node::ReadFacts() const {
           .lacks_inodes = disk_.levels().inodes != Space::kEnough,
           .certificates = credentials_.certificates(),
           .credentials_error = credentials_.error(),
-          .is_cpu_starved = monitor_.loop().cpu().IsStarved(now_.mono)};
+          .is_cpu_starved = monitor_.loop().cpu().IsStarved(now_.mono),
+          .former_members = peers_.FormerMembers()};
 }
 
 Gauges Node::ReadGauges() {

@@ -24,6 +24,7 @@ constexpr Duration kBetweenStrangersLines = Milliseconds(200);
 constexpr Duration kFirstPause = Milliseconds(50);
 constexpr Duration kLongestPause = Seconds(1);
 constexpr Duration kWaitsToBeDialled = Seconds(3);
+constexpr Duration kFormerMemberTimeout = kWaitsToBeDialled * 4;
 constexpr std::size_t kMostPeers = 64;
 constexpr int kPeerSilenceSeconds = 3;
 
@@ -172,6 +173,14 @@ Duration Peers::RoundTripTo(NodeId peer) const {
 std::size_t Peers::CountStopped() const {
   return static_cast<std::size_t>(std::ranges::count_if(
       peers_, [](const auto& one) { return one.second.has_refused && !one.second.is_cut; }));
+}
+
+NodeSet Peers::FormerMembers() const {
+  NodeSet heard;
+  for (const auto& [node, at] : former_members_) {
+    if (now_.mono - at < kFormerMemberTimeout) Insert(heard, node);
+  }
+  return heard;
 }
 
 // Who is at another place is dialled there once its connection ends: it may have moved, or is about to.
@@ -373,6 +382,12 @@ bool Peers::OnFrame(Carrier& carrier, Frame frame) {
 
 bool Peers::Bind(Carrier& carrier, const Frame& frame) {
   const HelloFrame* hello = std::get_if<HelloFrame>(&frame);
+  if (hello != nullptr && links_.IsOfFormerCluster(*hello)) {
+    if (former_members_.size() == kMostPeers) former_members_.erase(former_members_.begin());
+    former_members_[hello->from] = now_.mono;
+    Drop(carrier, "handshake rejected: wrong cluster; one of the two was forced from the other");
+    return false;
+  }
   if (hello != nullptr && !peers_.contains(hello->from) && peers_.size() < kMostPeers &&
       links_.AdmitsGuest(*hello)) {
     journal_.Say("peer.unknown_yet", {{"peer", hello->from.value()}});

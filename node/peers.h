@@ -73,6 +73,8 @@ class Peers final : public WirePort, private Waiter {
   Duration RoundTripTo(NodeId peer) const;
   // The members that have refused the last connection: their host is reachable, and their process is not running.
   std::size_t CountStopped() const;
+  // The nodes of a former cluster (`LinkTable::IsOfFormerCluster`) that have dialled this one lately.
+  NodeSet FormerMembers() const;
   std::uint64_t lost_frames() const { return lost_frames_; }  // for lack of room
 
  private:
@@ -116,6 +118,7 @@ class Peers final : public WirePort, private Waiter {
   std::vector<Fd> listeners_;
   LinkTable links_;
   std::map<NodeId, Peer> peers_;
+  std::map<NodeId, MonoTime> former_members_;  // when each was last heard
   std::list<std::unique_ptr<Carrier>> carriers_;
   std::vector<std::unique_ptr<Carrier>> dropped_;  // one of them may be at work still
   LinkOutputs fresh_;

@@ -59,6 +59,7 @@ struct ProcessFacts {
   std::vector<Certificate> certificates = {};  // those in use
   std::string credentials_error = {};          // why the files would not do for the next start
   bool is_cpu_starved = false;
+  NodeSet former_members = {};  // running nodes of the cluster that this one was forced from
 };
 
 }  // namespace quorate

@@ -172,6 +172,11 @@ AlarmCases FindDegradedLinks(const Observed& seen) {
                 absl::StrCat("the connection to ", ListOfNodes(peers), " keeps timing out"));
 }
 
+AlarmCases FindFormerCluster(const Observed& seen) {
+  const NodeSet& nodes = seen.process.former_members;
+  return OnNode(!nodes.empty(), absl::StrCat("heard from its ", ListOfNodes(nodes)));
+}
+
 AlarmCases FindBlockedMemberChange(const Observed& seen) {
   const std::optional<PendingChange> change = seen.replica.PendingMemberChange(seen.now.mono);
   if (!change || change->age < HealthMonitor::AlarmAfter(seen.replica.options()) ||
@@ -301,6 +306,9 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"link_degraded", kOnlyWarns, FindDegradedLinks,
      "check the MTU and the packet loss of that link, in both directions"},
+
+    {"former_cluster", kOnlyWarns, FindFormerCluster,
+     "stop every node of the former cluster now: both clusters can grant the same lock"},
 
     {"member_change_blocked", kOnlyWarns, FindBlockedMemberChange,
      "start that member, or remove it with --lost if its disk is permanently lost; see quorate "

@@ -32,6 +32,11 @@ bool LinkTable::AdmitsGuest(const HelloFrame& hello) const {
          (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_);
 }
 
+bool LinkTable::IsOfFormerCluster(const HelloFrame& hello) const {
+  return hello.cluster != self_.cluster && cluster_id_ != ClusterId() &&
+         hello.cluster_id == cluster_id_;
+}
+
 void LinkTable::AddGuest(MonoTime now, NodeId peer, LinkOutputs& out) {
   AddPeer(now, peer, out);
   Insert(guests_, peer);

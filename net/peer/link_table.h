@@ -32,6 +32,8 @@ class LinkTable {
   // Whether a node that is not a known member may have a link. It may be a member that this node has not heard of yet, or
   // one that has to be told of its removal.
   bool AdmitsGuest(const HelloFrame& hello) const;
+  // Whether one of the two clusters was forced from the other, which changes the name and keeps the ID.
+  bool IsOfFormerCluster(const HelloFrame& hello) const;
   // As `AddPeer`, but the guest's claims about this node's disk do not count. `AddPeer` makes it a member.
   void AddGuest(MonoTime now, NodeId peer, LinkOutputs& out);
   // Ends the session with `peer`, if any; its frames are rejected from now on. No effect if there is none.

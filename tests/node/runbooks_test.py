@@ -276,6 +276,7 @@ class StorageTest(Runbook):
         new = self.cluster.settings = {**old, 'cluster': 'NEW-NAME', 'members': {1: peer(1)}}
         self.cluster.start(NODE, 1)
         self.assert_serve(1)
+        self.assertFalse(self.alarm(1, 'former_cluster'))
 
         # An old member returns. It would have a majority if node 1 accepted it.
         self.cluster.settings = old
@@ -284,12 +285,15 @@ class StorageTest(Runbook):
         with self.cluster.client(2) as client:
             wait_until(lambda: client('SET', 'from the old cluster', 1).startswith('CLUSTERDOWN'), 'node 2 refuses writes')
         self.assertNotIn('peer.up', [event['event'] for event in self.cluster.events(2)[before:]])
+        wait_until(lambda: self.alarm(1, 'former_cluster'), 'node 1 raises the alarm')
+        wait_until(lambda: any('heard from its node 2' in str(event) for event in self.cluster.events(1)), 'node 1 names node 2')
         self.cluster.kill(2)
 
         self.cluster.settings = new
         for node in (4, 5):
             self.join(node)
             self.change_members('Add node 4', {'4 ' + peer(4): f'{node} {peer(node)}'})
+        wait_until(lambda: not self.alarm(1, 'former_cluster'), 'the alarm clears')
         self.cluster.stop(1)
         self.assert_serve(4, 5)
         with self.cluster.client(4) as client:
