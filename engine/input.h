@@ -237,6 +237,7 @@ enum class RequestKind : std::uint8_t {
   kFallbackRead,
   kFallbackWrite,
   kStartFallback,  // the result is one byte, a FallbackObstacle
+  kLate,  // `payload` is an encoded SetFallback or ClearLateList, and the result a LateReply
 };
 struct ClientRequest {
   RequestId id;  // given by the clients port, never twice in a boot, ascending

@@ -52,7 +52,7 @@ struct ResetLog {
   LogStart start;
   friend bool operator==(const ResetLog&, const ResetLog&) = default;
 };
-// Entries of an origin's log of an eventual era; `first` follows the last one that is there.
+// Entries of an origin's log, which in a strong era holds fallback writes; `first` follows the last one that is there.
 struct AppendOrigin {
   GroupId group;
   std::uint32_t era = 0;
@@ -177,9 +177,13 @@ struct RecoveredGroup {
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
 
+// Whether the log is of an eventual era that the state store has not left. The others can hold only late writes.
+inline bool IsOfLiveEra(const RecoveredGroup& group, const RecoveredOrigin& origin) {
+  return origin.era >= group.mode.era && ModeOfEra(group.mode, origin.era) == Mode::kEventual;
+}
 // Whether the origin's log has dropped entries that the state store held once and does not hold now.
 inline bool HasGap(const RecoveredGroup& group, const RecoveredOrigin& origin) {
-  return origin.era >= group.mode.era && !origin.skipped && origin.merged < origin.dropped.seq;
+  return IsOfLiveEra(group, origin) && !origin.skipped && origin.merged < origin.dropped.seq;
 }
 // Whether the logs have dropped entries that the state store does not hold, so that no replay can rebuild it.
 inline bool IsStateLost(const RecoveredGroup& group) {

@@ -29,6 +29,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
     modes_.Recover(view(), group);
     digests_.OnStateOpened(groups_.at(group.group), group.rows);
   }
+  late_.Recover(recovered);
   LogBudget::Recover(recovered, groups_, modes_.eras());
 }
 
@@ -71,7 +72,8 @@ const Effects& Replica::Step(Now now, const Input& input) {
 
 MonoTime Replica::NextWakeup() const {
   if (stopped_) return kNever;
-  return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
+  return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(),
+                   modes_.eras().NextWakeup(), late_.NextWakeup(), drain_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
                    log_repair_.NextWakeup(), fork_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
@@ -108,11 +110,12 @@ ReplicaContext Replica::ContextOf(StepContext& step) {
           catalogue(),
           time_.floor(),
           writes_.durable(),
-          removal_.is_removed()};
+          removal_.is_removed(),
+          late_};
 }
 
 ReplicaView Replica::view() const {
-  return {identity_, options_, peers_, groups_, catalogue(), clock(), writes_.durable()};
+  return {identity_, options_, peers_, groups_, catalogue(), clock(), writes_.durable(), late_};
 }
 
 // ---- inputs ----------------------------------------------------------------------------------------------------
@@ -324,7 +327,9 @@ void Replica::OnWakeup(ReplicaContext& context) {
   if (heartbeats_.OnTimer(context)) membership_.Drive(context, modes_.eras());
   heartbeats_.WakeSilent(context);
   groups_.OnTimer(context.step);
-  modes_.OnTimer(context);
+  late_.OnTimer(context);
+  drain_.OnTimer(context);
+  modes_.eras().OnTimer(context);
   fork_repair_.OnTimer({context, modes_.eras()});
   state_rebuild_.OnTimer({context, modes_.eras()}, log_repair_);
   digests_.OnTimer(context.step, groups_.all());
@@ -349,6 +354,7 @@ void Replica::OnPersisted(ReplicaContext& context, const Persisted& persisted) {
         raft->OnPersisted(context.step, upto);
       }
       modes_.eras().OnPersisted(context, group, upto);
+      late_.OnPersisted(group, upto);
     }
   }
 }
@@ -379,7 +385,8 @@ void Replica::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) {
   if (!groups_.EndFlush(flushed.id)) return out_.Drop(DropReason::kStaleReply);
   if (!flushed.ok) return Halt(context, StopReason::kStorageFailed);
   groups_.OnMapFlushed(context.step, flushed);
-  modes_.OnMapFlushed(context, flushed);
+  late_.OnMapFlushed(context, flushed);
+  modes_.eras().OnMapFlushed(context);
 }
 
 void Replica::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
@@ -407,6 +414,7 @@ void Replica::OnLogRead(ReplicaContext& context, const LogRead& read) {
 }
 
 void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
+  if (drain_.OnRead(context, read)) return;
   const Logs logs(context, modes_.eras());
   BatchRead batch{read.id, {read.group, read.era, read.origin}, std::nullopt};
   if (read.ok && !read.entries.empty()) batch.batch = LogBatch{{}, read.before, read.entries};
@@ -472,6 +480,8 @@ void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
 void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
   groups_.DropStores(context.step, group);
   modes_.OnGroupDropped(context, group);
+  late_.Forget(group);
+  drain_.Forget(group);
   switches_.Forget(group);
   digests_.Forget(group);
   membership_.Forget(group);
@@ -500,6 +510,7 @@ void Replica::Settle(ReplicaContext& context) {
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
+    drain_.Drive(context);
   } while (groups_.has_unfinished() || !out_.events.touched.empty() ||
            !out_.events.eventual.empty());
   heartbeats_.TrackTouchedGroups(context);
@@ -556,10 +567,11 @@ void Replica::DispatchEvents(ReplicaContext& context) {
     modes_.OnEntryWaits(context, waiting);
   for (const auto& resolved : std::exchange(events.resolved, {})) {
     groups_.Touch(resolved.group);
-    forwarding_.OnResolved(context, resolved);
+    if (!LateDrain::IsOwnRequest(resolved.request)) forwarding_.OnResolved(context, resolved);
   }
-  for (const auto& answered : std::exchange(events.answered, {}))
-    forwarding_.OnAnswered(context, answered);
+  for (const auto& answered : std::exchange(events.answered, {})) {
+    if (!LateDrain::IsOwnRequest(answered.outcome.id)) forwarding_.OnAnswered(context, answered);
+  }
   for (const auto& inspected : std::exchange(events.inspected, {}))
     forwarding_.OnInspected(context, inspected.request, Inspect(context.step.now, inspected.group));
   for (const auto& confirmed : std::exchange(events.confirmed, {}))

@@ -16,6 +16,7 @@
 #include "engine/catalogue.h"
 #include "engine/effect.h"
 #include "engine/inspection.h"
+#include "engine/late/late_drain.h"
 #include "engine/mode/switch.h"
 #include "engine/options.h"
 #include "engine/record.h"
@@ -121,6 +122,7 @@ class Replica {
   Space space() const { return space_; }
   UnreplicatedBytes Unreplicated() const { return unreplicated_.Measure(modes_.eras()); }
   const Removal& removal() const { return removal_; }
+  const LateLogs& late() const { return late_; }
   const LogRepair& log_repair() const { return log_repair_; }
   const ForkRepair& fork_repair() const { return fork_repair_; }
   const StateRebuild& state_rebuild() const { return state_rebuild_; }
@@ -179,6 +181,8 @@ class Replica {
   CatalogueApplier system_;
   WriteTracker writes_;
   ModeTracker modes_;
+  LateLogs late_;
+  LateDrain drain_;
   Forwarding forwarding_;
   SwitchDriver switches_;
   MembershipDriver membership_;

@@ -61,6 +61,12 @@ struct ModeState {
   friend bool operator==(const ModeState&, const ModeState&) = default;
 };
 
+// Eras alternate.
+inline Mode ModeOfEra(const ModeState& now, std::uint32_t era) {
+  if (era % 2 == now.era % 2) return now.mode;
+  return now.mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong;
+}
+
 // What clients have to know of it.
 struct Standing {
   Mode mode = Mode::kStrong;

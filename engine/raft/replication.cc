@@ -127,7 +127,8 @@ void Raft::OnForward(StepContext& context, NodeId from, const Forward& forward) 
     // The others are a leader's own business, whatever a peer sends. What is of an era that is over is taken, too: the log
     // is where it is found out whether a copy of it was applied.
     if (!IsCommand(request.kind) && request.kind != EntryKind::kOpenSession &&
-        request.kind != EntryKind::kSwitchMode && request.kind != EntryKind::kSetQuota) {
+        request.kind != EntryKind::kSwitchMode && request.kind != EntryKind::kSetQuota &&
+        request.kind != EntryKind::kLate) {
       context.out.Drop(DropReason::kMalformed);
       continue;
     }

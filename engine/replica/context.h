@@ -10,6 +10,8 @@
 
 namespace quorate {
 
+class LateLogs;
+
 // For queries, which also run between steps.
 struct ReplicaView {
   const Identity& identity;
@@ -19,6 +21,7 @@ struct ReplicaView {
   const Catalogue& catalogue;
   const ClusterClock& clock;
   PersistSeq durable;  // the latest write that is durable
+  const LateLogs& late;
 
   NodeId self() const { return identity.node; }
 };
@@ -33,10 +36,11 @@ struct ReplicaContext {
   TimeFloor& time_floor;
   const PersistSeq& durable;
   const bool& is_removed;  // this node, from the cluster
+  LateLogs& late;
 
   NodeId self() const { return identity.node; }
   ReplicaView view() const {
-    return {identity, step.options, step.peers, groups, catalogue, step.clock, durable};
+    return {identity, step.options, step.peers, groups, catalogue, step.clock, durable, late};
   }
 };
 

@@ -2,14 +2,13 @@
 
 #include <algorithm>
 
+#include "engine/late/late_logs.h"
 #include "engine/mode/switch.h"
 #include "engine/replica/absence.h"
 
 namespace quorate {
 namespace {
 
-// The logs of an ended era cost only disk space, and a flush covers all namespaces.
-constexpr Duration kEndedEraFlushDelay = Seconds(1);
 constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
 
 // A snapshot does not name its branch, so its sender's tips stand in for that (ADR 20).
@@ -50,13 +49,8 @@ void ModeTracker::Recover(const ReplicaView& view, const RecoveredGroup& group) 
   }
   for (const RecoveredOrigin& origin : group.origins) {
     const EraKey key(group.group, origin.era);
-    if (eras_.Find(key) != nullptr) continue;
-    if (origin.era > group.mode.era || (is_lost && origin.era == group.mode.era)) {
+    if (IsOfLiveEra(group, origin) && eras_.Find(key) == nullptr)
       eras_.Add(view, key, members, group.origins, false);
-    } else if (ended_.empty() || ended_.back().key != key) {
-      ended_.push_back({key, group.applied.index});
-      flush_at_ = MonoTime();
-    }
   }
 }
 
@@ -67,7 +61,6 @@ void ModeTracker::OnGroupCreated(ReplicaContext& context, const RecoveredGroup& 
 
 void ModeTracker::OnGroupDropped(ReplicaContext& context, GroupId group) {
   EndEras(context, group, kAllEras, EraRefusal::kEnded);
-  std::erase_if(ended_, [&](const EndedEra& ended) { return ended.key.first == group; });
 }
 
 void ModeTracker::OnStop(ReplicaContext& context) {
@@ -144,9 +137,7 @@ void ModeTracker::EndEras(ReplicaContext& context, GroupId group, std::uint64_t 
     eras_.Run(context, *slot, [&](Era& era, EraContext& in) { era.Abandon(in, why); });
     if (why == EraRefusal::kSwitched) {
       SOMETIMES(key.second + 2 <= until, "mode.two_switches_at_once");
-      const Raft& raft = context.groups.at(group);
-      ended_.push_back({key, std::max(raft.log().start().entry.index, raft.applied())});
-      flush_at_ = std::min(flush_at_, context.step.now.mono + kEndedEraFlushDelay);
+      context.late.Retain(group, key.second, slot->era.logs());
     }
     eras_.Erase(key);
   }
@@ -238,37 +229,11 @@ void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
 }
 
 void ModeTracker::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
-  // A flush of the former state did not release the ended eras, and nothing repairs their logs.
-  if (std::ranges::any_of(ended_, [&](const auto& one) { return one.key.first == switched.group; }))
-    flush_at_ = std::min(flush_at_, context.step.now.mono + kEndedEraFlushDelay);
   EraSlot* slot = eras_.Current(context.groups, switched.group);
   if (slot == nullptr) return;
   eras_.Run(context, *slot,
             [&](Era& era, EraContext&) { era.NoteRows(switched.rows, switched.applied.index); });
 }
-
-void ModeTracker::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) {
-  std::erase_if(ended_, [&](const EndedEra& ended) {
-    const bool is_durable =
-        std::any_of(flushed.groups.begin(), flushed.groups.end(), [&](const FlushedGroup& one) {
-          return one.group == ended.key.first && one.applied >= ended.at &&
-                 one.generation == context.groups.at(one.group).log().start().generation;
-        });
-    if (is_durable) context.step.out.Record(DropEra{ended.key.first, ended.key.second});
-    return is_durable;
-  });
-  eras_.OnMapFlushed(context);
-}
-
-void ModeTracker::OnTimer(ReplicaContext& context) {
-  if (context.step.now.mono >= flush_at_) {
-    flush_at_ = kNever;
-    context.groups.RequestFlush();
-  }
-  eras_.OnTimer(context);
-}
-
-MonoTime ModeTracker::NextWakeup() const { return std::min(flush_at_, eras_.NextWakeup()); }
 
 // A snapshot of an eventual era covers entries that peers may later fetch from this node. So the node joins the era, and
 // the snapshot waits until the origin logs hold those entries.

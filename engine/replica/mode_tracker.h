@@ -2,7 +2,7 @@
 //
 // Model: an eventual era begins when the log or a snapshot reaches it, and ends when either passes it. An entry or
 //   snapshot that covers eventual writes waits until the era holds those writes.
-// Invariants: the origin logs of an ended era are deleted only after the state store holds its result durably.
+//   The logs of an ended era pass to engine/late/late_logs.h.
 // Source: docs/internals/mode_switch.md.
 #pragma once
 #include <cstdint>
@@ -34,19 +34,11 @@ class ModeTracker {
   void OnStateDamaged(ReplicaContext& context, GroupId group);
   void OnApplied(ReplicaContext& context, const Applied& applied);
   void OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched);
-  void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);
-  void OnTimer(ReplicaContext& context);
-  MonoTime NextWakeup() const;
 
   // Finishes the eras that the step has touched, and returns their groups. The result is valid until the next call.
   const std::vector<GroupId>& Finish(ReplicaContext& context);
 
  private:
-  struct EndedEra {
-    EraKey key;
-    Index at;  // its logs are deleted once the state store holds this entry durably
-  };
-
   void BeginEra(ReplicaContext& context, GroupId group, const VersionVector& merged);
   // Ends the group's eras before `until`.
   void EndEras(ReplicaContext& context, GroupId group, std::uint64_t until, EraRefusal why);
@@ -54,8 +46,6 @@ class ModeTracker {
   void DiscardLostState(ReplicaContext& context, Raft& raft);
 
   EraTable eras_;
-  std::vector<EndedEra> ended_;
-  MonoTime flush_at_ = kNever;  // so that the logs of ended eras can be deleted
   std::vector<GroupId> finished_;
 };
 

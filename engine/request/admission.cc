@@ -4,6 +4,7 @@
 
 #include "engine/kv/txn.h"
 #include "engine/kv/v1/command_view.h"
+#include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
 #include "engine/replica/status.h"
@@ -80,6 +81,9 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
   }
   if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))
     return Refusal::kMalformed;
+  if (request.kind == RequestKind::kLate &&
+      (context.step.version < kClusterVersion6 || !DecodeLateEntry(request.payload.bytes())))
+    return Refusal::kMalformed;
   if (request.kind == RequestKind::kCatalogue && PutsQuorumAtRisk(context, request)) {
     SOMETIMES(true, "members.refused_for_quorum");
     return Refusal::kQuorumAtRisk;
@@ -93,7 +97,7 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
 
 bool NeedsLeader(const ClientRequest& request) {
   return request.kind == RequestKind::kSwitchMode || request.kind == RequestKind::kSetQuota ||
-         request.kind == RequestKind::kInspect ||
+         request.kind == RequestKind::kInspect || request.kind == RequestKind::kLate ||
          (request.kind == RequestKind::kWrite && request.session != SessionId());
 }
 

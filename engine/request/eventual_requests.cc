@@ -27,6 +27,7 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
     case RequestKind::kCatalogue:
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
+    case RequestKind::kLate:
     case RequestKind::kInspect:
     case RequestKind::kConflicts:
       return Refusal::kWrongMode;

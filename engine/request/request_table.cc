@@ -32,6 +32,7 @@ PendingRequest& RequestTable::Add(const StepContext& step, const ClientRequest& 
   if (request.kind == RequestKind::kOpenSession) pending.kind = EntryKind::kOpenSession;
   if (request.kind == RequestKind::kSwitchMode) pending.kind = EntryKind::kSwitchMode;
   if (request.kind == RequestKind::kSetQuota) pending.kind = EntryKind::kSetQuota;
+  if (request.kind == RequestKind::kLate) pending.kind = EntryKind::kLate;
   const Duration timeout =
       request.timeout > Duration{} ? request.timeout : step.options.request_timeout;
   pending.arrived_at = step.now.mono;

@@ -54,6 +54,7 @@ bool WriteNumbers::Take(const ReplicaContext& context, PendingRequest& pending) 
       return true;
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
+    case RequestKind::kLate:
     case RequestKind::kInspect:
     case RequestKind::kConflicts:
       pending.payload = request.payload;

@@ -39,6 +39,7 @@ bool IsKnown(RequestKind kind) {
     case RequestKind::kCatalogue:
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
+    case RequestKind::kLate:
     case RequestKind::kInspect:
     case RequestKind::kConflicts:
       return true;

@@ -55,6 +55,8 @@ const char* NameOf(RequestKind kind) {
       return "switch mode";
     case RequestKind::kSetQuota:
       return "set quota";
+    case RequestKind::kLate:
+      return "manage late writes";
     case RequestKind::kInspect:
       return "inspect";
     case RequestKind::kConflicts:

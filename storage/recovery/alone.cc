@@ -37,7 +37,7 @@ void LeaveOneVoter(const RecoveredGroup& group, NodeId node, Index ordered_at,
 // Who waits for a state that is to stand for entries would wait for ever.
 absl::Status LacksNothing(const RecoveredGroup& group) {
   for (const RecoveredOrigin& origin : group.origins) {
-    if (origin.era < group.mode.era || origin.merged >= origin.dropped.seq) continue;
+    if (!IsOfLiveEra(group, origin) || origin.merged >= origin.dropped.seq) continue;
     return absl::FailedPreconditionError(
         absl::StrCat("cannot force a new cluster from this node: namespace ", group.group.value(),
                      " lacks entries ", origin.merged.value() + 1, " to ",

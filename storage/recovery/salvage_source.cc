@@ -124,7 +124,7 @@ absl::Status EstimatePosition(const StateCopy& rows, const RecoveredGroup* log, 
     meta.cleanup = {};
   }
   AdvanceEra(meta.mode, era);
-  if (log == nullptr) return scanned;
+  if (log == nullptr || meta.mode.mode == Mode::kStrong) return scanned;
   for (const RecoveredOrigin& origin : log->origins) {
     if (origin.era == era && !origin.skipped) meta.merged.Raise(origin.origin, origin.dropped.seq);
   }

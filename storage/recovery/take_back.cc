@@ -83,7 +83,8 @@ absl::StatusOr<RecoveredGroup> FindUsableState(MapStore& map, RecoveredGroup gro
 bool MayNeedDeletedEra(const RecoveredGroup& state) {
   return state.applied.index < state.acted &&
          std::ranges::none_of(state.origins, [&state](const RecoveredOrigin& origin) {
-           return origin.era <= state.mode.era + 1;
+           return origin.era <= state.mode.era + 1 &&
+                  ModeOfEra(state.mode, origin.era) == Mode::kEventual;
          });
 }
 

@@ -47,6 +47,7 @@ ENGINE_LAYERS = [
     {'core'},
     {'api'},
     {'group', 'digest'},
+    {'late'},
     {'era', 'expiry', 'status'},
     {'request', 'switch', 'membership', 'notice', 'budget', 'repair'},
     {'heartbeat', 'balance'},

@@ -1,0 +1,292 @@
+#include "engine/late/late_drain.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+namespace {
+
+// Whether `late()` and `mode()` are of the same state, and that state includes all that the node has acted on.
+bool HasUsableLateState(const Raft& raft) {
+  const std::optional<Incoming>& incoming = raft.incoming();
+  return !raft.replays() && !(incoming && incoming->phase == InstallPhase::kSwitching);
+}
+
+bool IsFallbackLog(const Raft& raft, const LateLogId& id) {
+  return ModeOfEra(raft.mode(), id.era) == Mode::kStrong;
+}
+
+OriginPlace AppliedCursor(const Raft& raft, const LateLogId& id, NodeId branch) {
+  const LateEra* const era = raft.late().Find(id.era);
+  return era == nullptr ? OriginPlace() : era->CursorOf(id.origin, branch);
+}
+
+// A copy of another node's log may simply be short. A node's own log is short only on an old copy of its disk.
+bool EndsBeforeCursor(const ReplicaContext& context, const LateLogId& id, const OriginPlace& last,
+                      const OriginPlace& cursor) {
+  const auto origin = context.catalogue.origins().find(id.origin);
+  const bool is_own =
+      origin != context.catalogue.origins().end() && origin->second.node == context.self();
+  return !is_own && last.seq < cursor.seq && last.stamp < cursor.stamp;
+}
+
+const LateEra* OldestDebt(const Raft& raft) {
+  for (const LateEra& era : raft.late().eras) {
+    if (Contains(era.debtors, raft.self())) return &era;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+bool LateDrain::Window::is_full() const {
+  SentPage sum;
+  for (const SentPage& page : sent) {
+    sum.bytes += page.bytes;
+    sum.writes += page.writes;
+  }
+  return sum.bytes >= kWindowBytes || sum.writes >= kWindowWrites;
+}
+
+void LateDrain::Drain::Restart() {
+  window = {window.id};
+  retry_at = kNever;
+}
+
+void LateDrain::Drive(ReplicaContext& context) {
+  for (const GroupId group : context.groups.touched()) {
+    Raft* const raft = context.groups.Find(group);
+    if (raft == nullptr) continue;
+    if (!HasUsableLateState(*raft)) {
+      Forget(group);
+      continue;
+    }
+    if (context.late.Pending(group).entries > 0 || OldestDebt(*raft) != nullptr) {
+      DriveGroup(context, *raft);
+    } else {
+      Forget(group);
+    }
+    context.late.Release(context, *raft);
+  }
+}
+
+void LateDrain::DriveGroup(ReplicaContext& context, Raft& raft) {
+  Drain& drain = drains_[raft.group()];
+  std::optional<LateLogId> oldest;
+  for (const LateLogId& id : context.late.IdsOf(raft.group())) {
+    FollowCursor(context, id, drain);
+    if (!oldest && context.late.logs().at(id).pending() > 0) oldest = id;
+  }
+  const LinkSession link = context.step.peers.SessionOf(raft.leader());
+  const std::tuple route(raft.leader(), raft.term(), link);
+  if (std::exchange(drain.route, route) != route ||
+      drain.window.id != oldest.value_or(LateLogId())) {
+    drain.window.id = oldest.value_or(LateLogId());
+    drain.pause = {};
+    drain.Restart();
+  }
+  if (raft.leader() == NodeId() || context.is_removed) return;
+  // A node that cannot apply the verdicts would only repeat its first window.
+  if ((!raft.leads() && link == LinkSession()) || raft.needs_state())
+    return ArmRetry(context.step, drain);
+  if (oldest) return Submit(context, raft, drain);
+  const LateEra* const debt = OldestDebt(raft);
+  if (debt != nullptr && !context.late.HoldsUpTo(raft.group(), debt->era))
+    Settle(context, raft, drain, *debt);
+}
+
+// ---- cursors ---------------------------------------------------------------------------------------------------
+
+void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain& drain) {
+  const Raft& raft = context.groups.at(id.group);
+  const LateLog& late = context.late.logs().at(id);
+  const OriginPlace& last = late.log.last();
+  const bool is_fallback = IsFallbackLog(raft, id);
+  const bool is_open = raft.late().IsOpen(id.era);
+  context.late.SetChecked(id, true);
+  if (!is_fallback && !is_open) context.late.SetDecided(id, last);
+  if (late.pending() == 0) return;
+
+  Cursor& cursor = drain.cursors[id];
+  const bool has_branch = is_fallback ? !is_open
+                                      : cursor.branch != NodeId() ||
+                                            AppliedCursor(raft, id, raft.self()) != OriginPlace();
+  const NodeId branch = has_branch ? raft.self() : NodeId();
+  if (cursor.branch != branch) cursor = {branch};
+  const OriginPlace place = AppliedCursor(raft, id, branch);
+  if (cursor.place == place) return;
+
+  const bool was_sent =
+      drain.window.id == id && std::ranges::count(drain.window.sent, place, &SentPage::end) > 0;
+  if (was_sent || place == last || place == late.decided || (has_branch && place == OriginPlace()))
+    return OnCursorInLog(context, id, drain, place);
+  if (!is_fallback && !has_branch && EndsBeforeCursor(context, id, last, place))
+    return context.late.SetDecided(id, last);
+  if (place.seq <= late.decided.seq || place.seq >= last.seq)
+    return OnFork(context, id, drain, place);
+  context.late.SetChecked(id, false);
+  if (drain.prober.is_reading()) return;
+  drain.probed = place;
+  drain.prober.Read(context.step, id, late.log, OriginSeq(place.seq.value() - 1));
+}
+
+void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drain& drain,
+                              const OriginPlace& place) {
+  drain.cursors[id].place = place;
+  context.late.SetDecided(id, place);
+  if (drain.window.id != id) return;
+  drain.pause = {};
+  drain.retry_at = kNever;
+  std::deque<SentPage>& sent = drain.window.sent;
+  const auto page = std::ranges::find(sent, place, &SentPage::end);
+  if (page == sent.end()) return drain.Restart();
+  sent.erase(sent.begin(), std::next(page));
+}
+
+// The cursor of a fallback log has one holder, which moves it to its own branch. Holders that share one would never agree.
+void LateDrain::OnFork(ReplicaContext& context, const LateLogId& id, Drain& drain,
+                       const OriginPlace& place) {
+  Cursor& cursor = drain.cursors[id];
+  cursor.place = place;
+  if (drain.window.id == id) drain.Restart();
+  if (cursor.branch == NodeId() && !IsFallbackLog(context.groups.at(id.group), id))
+    cursor = {context.self(), OriginPlace()};
+}
+
+bool LateDrain::OnRead(ReplicaContext& context, const OriginRead& read) {
+  const auto found = drains_.find(read.group);
+  if (found == drains_.end()) return false;
+  Drain& drain = found->second;
+  const bool is_probe = drain.prober.Awaits(read);
+  LateReader& reader = is_probe ? drain.prober : drain.window.reader;
+  if (!reader.Awaits(read)) return false;
+  context.groups.Touch(read.group);
+  const LateLogId id{read.group, read.era, read.origin};
+  const LateLog* const late = context.late.Find(id);
+  if (late == nullptr) {
+    reader = {};
+    return true;
+  }
+  std::optional<LatePage> page = reader.OnRead(context.step, late->log, read);
+  if (!is_probe || !page) {
+    if (page) drain.window.next = std::move(page);
+    return true;
+  }
+  if (page->lost == 0) page->entries.erase(page->entries.begin());
+  // Within a gap nothing can be compared. The rest of the gap is reported as lost.
+  if (page->lost > 1 || page->Continues(drain.probed)) {
+    OnCursorInLog(context, id, drain, drain.probed);
+  } else {
+    OnFork(context, id, drain, drain.probed);
+  }
+  return true;
+}
+
+// ---- proposals -------------------------------------------------------------------------------------------------
+
+void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
+  Window& window = drain.window;
+  const LateLog& late = context.late.logs().at(window.id);
+  if (!late.is_checked) return;
+  const auto is_busy = [](const auto& one) { return !one.second.window.is_idle(); };
+  if (window.is_idle()) {
+    if (drain.retry_at != kNever) return;
+    if (context.step.space == Space::kLow ||
+        std::cmp_greater_equal(std::ranges::count_if(drains_, is_busy), kMaxNamespaces)) {
+      drain.retry_at = context.step.now.mono + context.step.options.heartbeat;
+      return;
+    }
+  }
+  if (window.next && window.next->end.seq <= late.log.durable()) {
+    // Another holder may have the lost entries, so the shared cursor must not pass them.
+    Cursor& cursor = drain.cursors.at(window.id);
+    const bool needs_branch =
+        window.next->lost > 0 && cursor.branch == NodeId() && !IsFallbackLog(raft, window.id);
+    if (!needs_branch || window.sent.empty()) {
+      if (needs_branch) cursor = {context.self(), OriginPlace()};
+      SendPage(context, raft, drain, *std::move(window.next));
+      window.next.reset();
+    }
+  }
+  if (!window.sent.empty()) ArmRetry(context.step, drain);
+  const OriginSeq after = window.sent.empty() ? late.decided.seq : window.sent.back().end.seq;
+  if (!window.next && !window.reader.is_reading() && !window.is_full() &&
+      after < late.log.durable())
+    window.reader.Read(context.step, window.id, late.log, after);
+}
+
+void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, LatePage page) {
+  Window& window = drain.window;
+  const Cursor& cursor = drain.cursors.at(window.id);
+  std::size_t writes = 1;
+  for (const OriginEntry& entry : page.entries)
+    writes += std::max<std::size_t>(CountWrites(entry), 1);
+  Payload payload(EncodeLateEntry(LateWrites{.era = window.id.era,
+                                             .origin = window.id.origin,
+                                             .branch = cursor.branch,
+                                             .follows = window.sent.empty()
+                                                            ? cursor.place.value_or(OriginPlace())
+                                                            : window.sent.back().end,
+                                             .end = page.end,
+                                             .lost = page.lost,
+                                             .entries = std::move(page.entries)}));
+  window.sent.push_back({page.end, payload.size(), writes});
+  drain.retry_at = kNever;
+  Propose(context, raft, std::move(payload));
+}
+
+void LateDrain::Settle(ReplicaContext& context, Raft& raft, Drain& drain, const LateEra& era) {
+  if (std::exchange(drain.debt, era.since) != era.since) {
+    drain.debt_write = context.step.out.Record(ActInMode{raft.group(), raft.applied()});
+    drain.retry_at = kNever;
+  }
+  if (context.durable < drain.debt_write || drain.retry_at != kNever) return;
+  Propose(context, raft, Payload(EncodeLateEntry(SettleDebt{era.era, context.self(), era.since})));
+  ArmRetry(context.step, drain);
+}
+
+// A refusal is treated like a lost message.
+void LateDrain::Propose(ReplicaContext& context, Raft& raft, Payload payload) {
+  const RequestId id = last_request_ = Next(last_request_);
+  if (raft.leads()) {
+    raft.Propose(context.step, EntryKind::kLate, std::move(payload),
+                 {context.self(), context.boot, id});
+    return;
+  }
+  Forward forward{.term = raft.term(), .requests = {}};
+  forward.requests.push_back({.id = id, .kind = EntryKind::kLate, .payload = std::move(payload)});
+  raft.Send(context.step, raft.leader(), std::move(forward));
+}
+
+// ---- retries ---------------------------------------------------------------------------------------------------
+
+void LateDrain::ArmRetry(const StepContext& step, Drain& drain) {
+  if (drain.retry_at != kNever) return;
+  std::uint64_t bytes = 0;
+  for (const SentPage& page : drain.window.sent) bytes += page.bytes;
+  drain.pause = std::max(drain.pause, step.options.resend);
+  // The pages travel to the leader, and back in its log.
+  drain.retry_at = step.now.mono + drain.pause + step.options.TimeToSend(2 * bytes);
+}
+
+void LateDrain::OnTimer(ReplicaContext& context) {
+  const StepContext& step = context.step;
+  for (auto& [group, drain] : drains_) {
+    if (step.now.mono < drain.retry_at) continue;
+    const bool has_stalled = !drain.window.sent.empty();
+    drain.pause = std::min(drain.pause * 2, step.options.election_timeout_max * 2);
+    drain.Restart();
+    // A namespace that waits for a window gets its turn meanwhile.
+    if (has_stalled && drains_.size() > kMaxNamespaces)
+      drain.retry_at = step.now.mono + step.options.heartbeat * 2;
+    context.groups.Touch(group);
+  }
+}
+
+MonoTime LateDrain::NextWakeup() const {
+  MonoTime at = kNever;
+  for (const auto& [group, drain] : drains_) at = std::min(at, drain.retry_at);
+  return at;
+}
+
+}  // namespace quorate
