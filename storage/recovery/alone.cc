@@ -1,11 +1,13 @@
 #include "storage/recovery/alone.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "engine/mode/switch.h"
 #include "storage/log/log_store.h"
 #include "storage/mem_kv.h"
 #include "storage/recovery/recovery.h"
@@ -47,6 +49,42 @@ absl::Status LacksNothing(const RecoveredGroup& group) {
   return absl::OkStatus();
 }
 
+bool HasLogsAtCut(const RecoveredGroup& group, std::uint32_t era, const SwitchStep& complete) {
+  VersionVector held;
+  for (const RecoveredOrigin& origin : group.origins) {
+    if (origin.era != era || origin.last.seq == OriginSeq()) continue;
+    if (!complete.ends.empty() &&
+        std::ranges::count(complete.ends, OriginEnd{origin.origin, origin.last}) == 0)
+      return false;
+    held.Raise(origin.origin, origin.last.seq);
+  }
+  return held == complete.upto;
+}
+
+// A node that a switch has left out passes its end only with a snapshot.
+absl::Status CanCompleteSwitches(const LogStore& log, const RecoveredGroup& group) {
+  ModeState mode = group.mode;
+  for (Index at = Next(group.applied.index); at <= group.last; at = Next(at)) {
+    const absl::StatusOr<EntryList> read = log.ReadEntries(group.group, at, at, 0);
+    if (!read.ok()) return read.status();
+    const Entry& entry = read->front();
+    if (entry.kind == EntryKind::kSwitchMode) {
+      if (const std::optional<SwitchMode> request = DecodeSwitchMode(entry.payload.bytes()))
+        mode = Decide(*request, at, mode).now;
+    }
+    if (entry.kind != EntryKind::kSwitchStep) continue;
+    const std::optional<SwitchStep> step = DecodeSwitchStep(entry.payload.bytes());
+    if (!step) continue;
+    const ModeState before = std::exchange(mode, Follow(*step, at, mode));
+    if (mode.era == before.era || before.absent.empty() || HasLogsAtCut(group, before.era, *step))
+      continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "cannot force a new cluster from this node: namespace ", group.group.value(),
+        " was switched to strong without it, and it was waiting for a snapshot; add --salvage"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status VerifyCopy(Kv& copy, const Identity& identity, const Recovered& node) {
   const absl::StatusOr<MapStore> map = MapStore::Open(copy, identity);
   return map.ok() ? VerifyStates(*map, node) : map.status();
@@ -71,6 +109,7 @@ absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, cons
   if (!found.ok()) return found.status();
   for (const RecoveredGroup& group : found->groups) {
     if (absl::Status whole = LacksNothing(group); !whole.ok()) return whole;
+    if (absl::Status can = CanCompleteSwitches(*log, group); !can.ok()) return can;
   }
   if (absl::Status whole = VerifyStates(*map, *found); !whole.ok()) return whole;
   std::vector<LogRecord> records;

@@ -171,7 +171,7 @@ class SalvagedNode {
     LogStart start = StartAfter(*log, log->last());
     start.catalogue = Payload(catalogue->Encode());
     AddLog(kSystemGroup, start);
-    NoteAbsent(*log, Mode::kStrong);
+    NoteAbsent(*log, KvMeta());
     std::vector<std::string> losses;
     log->ListReplaced(losses);
     Report("the catalogue", losses);
@@ -200,7 +200,7 @@ class SalvagedNode {
     losses = state.losses;
     log->ListReplaced(losses);
     log->ListLeftBehind(state.meta.mode.era, losses);
-    NoteAbsent(*log, state.meta.mode.mode);
+    NoteAbsent(*log, state.meta);
     const LogStart start = StartAfter(*log, state.meta.applied.index);
     AddLog(group, start);
     AddOriginLogs(*log, state);
@@ -251,15 +251,17 @@ class SalvagedNode {
   }
 
   // The last configuration may not be committed, so the one before it counts too.
-  void NoteAbsent(const MergedLog& log, Mode mode) {
+  void NoteAbsent(const MergedLog& log, const KvMeta& meta) {
     const auto is_absent = [&](NodeId node) {
       return std::ranges::none_of(
           survivors_, [&](const Survivor& one) { return one.node.identity.node == node; });
     };
     for (const Index at : {log.committed(), log.last()}) {
       const Configuration& members = ConfigurationInLog(log.best(), at);
-      if (mode == Mode::kStrong && !IsQuorum(members, is_absent)) continue;
-      for (const NodeId node : members.Members()) {
+      const bool may_all_have_writes = meta.mode.mode == Mode::kEventual ||
+                                       meta.late.fallback.is_allowed ||
+                                       IsQuorum(members, is_absent);
+      for (const NodeId node : may_all_have_writes ? members.Members() : meta.late.Debtors()) {
         if (is_absent(node)) Insert(report_.absent, node);
       }
     }

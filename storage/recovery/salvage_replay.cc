@@ -1,10 +1,12 @@
 #include "storage/recovery/salvage_replay.h"
 
 #include <algorithm>
+#include <map>
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/reply.h"
+#include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 
 namespace quorate {
@@ -35,6 +37,12 @@ absl::Status SalvageReplay::Finish(std::span<const StateCopy> copies) {
   if (state_.meta.mode.phase == Phase::kDraining) state_.meta.mode.cut = state_.meta.merged;
   if (base_.is_lenient && has_skipped_entries())
     state_.losses.emplace_back("its latest state; the rows are from older files, and may be stale");
+  std::multimap<std::uint32_t, std::pair<const SurvivingLog*, const RecoveredOrigin*>> by_era;
+  for (const SurvivingLog& log : log_.logs()) {
+    for (const RecoveredOrigin& origin : log.group->origins)
+      by_era.emplace(origin.era, std::pair(&log, &origin));
+  }
+  for (const auto& [era, held] : by_era) DecideLateWrites(*held.first, *held.second);
   return status_;
 }
 
@@ -86,12 +94,16 @@ void SalvageReplay::MergeTo(std::uint32_t era, const VersionVector& target) {
   if (is_eventual() && era == state_.meta.mode.era) status_.Update(origins().MergeTo(target));
 }
 
-// Only a node that was removed, or that ran on an old copy of its disk, has entries beyond the cut.
+// Only a node that was removed, or that ran on an old copy of its disk, loses its entries beyond the cut.
 void SalvageReplay::MergeCut(const VersionVector& cut) {
   MergeTo(state_.meta.mode.era, cut);
+  const bool has_absentees = !state_.meta.mode.absent.empty();
+  if (has_absentees && !cut.Covers(state_.meta.merged))
+    state_.losses.emplace_back(
+        "the order of some late writes, which now precede the switch to strong");
   const VersionVector known = origins().Known();
   for (const OriginAt& last : known.origins()) {
-    if (state_.meta.merged.Holds(last)) continue;
+    if (state_.meta.merged.Holds(last) || has_absentees) continue;
     state_.losses.push_back(absl::StrCat(
         NameOfEntries(state_.meta.merged.Of(last.origin).value() + 1, last.seq.value()),
         " of origin ", last.origin.value(), ", which the switch to strong has left out"));
@@ -105,6 +117,42 @@ void SalvageReplay::MergeAll() {
   status_.Update(origins().MergeForks());
 }
 
+void SalvageReplay::DecideLateWrites(const SurvivingLog& log, const RecoveredOrigin& held) {
+  const LateState& late = state_.meta.late;
+  const bool is_open = late.IsOpen(held.era);
+  if (!is_open && ModeOfEra(state_.meta.mode, held.era) == Mode::kEventual) return;
+  LateWrites writes;
+  writes.era = held.era;
+  writes.origin = held.origin;
+  writes.branch = is_open ? NodeId() : log.survivor->node.identity.node;
+  if (const LateEra* const era = late.Find(held.era))
+    writes.follows = era->CursorOf(held.origin, writes.branch);
+  const OriginPlace cursor = writes.follows;
+  if (held.last.seq < cursor.seq && held.last.stamp < cursor.stamp) return;
+  // Of another branch, all entries are decided.
+  const bool has_cursor = cursor.seq >= held.dropped.seq &&
+                          log.StampOf(held.era, {held.origin, cursor.seq}) == cursor.stamp;
+  writes.end = has_cursor ? cursor : held.dropped;
+  std::uint64_t lost = 0;
+  for (OriginSeq seq = Next(writes.end.seq); seq <= held.last.seq && status_.ok();
+       seq = Next(seq)) {
+    std::optional<OriginEntry> entry = log.Read(held.era, {held.origin, seq});
+    if (!entry) entry = log_.Read(held.era, {held.origin, seq});
+    if (!entry) {
+      ++lost;
+      continue;
+    }
+    writes.end = {seq, entry->stamp, ChainOf(writes.end.chain, seq, *entry)};
+    writes.entries = {*std::move(entry)};
+    Apply({log_.highest_term(), EntryKind::kLate, Payload(EncodeLateEntry(writes))});
+    writes.follows = writes.end;
+  }
+  if (lost > 0) {
+    state_.losses.push_back(absl::StrCat(lost, " of the late entries of origin ",
+                                         held.origin.value(), " in era ", held.era));
+  }
+}
+
 void SalvageReplay::ForceEra(std::uint32_t era) {
   KvMeta& meta = state_.meta;
   while (meta.mode.era < era) {
@@ -113,6 +161,7 @@ void SalvageReplay::ForceEra(std::uint32_t era) {
       meta.history->RestartAfter(history::Signed(meta.revision), meta.revision);
     meta.merged = {};
     meta.cleanup = {};
+    meta.late.fallback = {};
     AdvanceEra(meta.mode, meta.mode.era + 1);
     if (!std::exchange(is_mode_inferred_, true))
       state_.losses.emplace_back("a mode switch; it has the mode of its last write");

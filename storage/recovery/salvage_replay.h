@@ -2,6 +2,7 @@
 //
 // Model: entries are applied as a node would apply them. After a loss, a command whose session is gone still takes effect,
 //   once. If the lost entries held a mode switch, the eras of later writes show it, and the mode follows those from then on.
+//   The survivors' late writes are decided last, as their drains would have done.
 // Errors: the stores' and the state machine's; the first one ends the replay.
 #pragma once
 #include <optional>
@@ -38,6 +39,7 @@ class SalvageReplay {
   void MergeTo(std::uint32_t era, const VersionVector& target);
   void MergeCut(const VersionVector& cut);
   void MergeAll();
+  void DecideLateWrites(const SurvivingLog& log, const RecoveredOrigin& held);
   void ForceEra(std::uint32_t era);
   void Apply(const Entry& entry);
   Entry WithoutSession(const Entry& entry);

@@ -122,6 +122,7 @@ absl::Status EstimatePosition(const StateCopy& rows, const RecoveredGroup* log, 
   if (era != meta.mode.era) {
     meta.merged = {};
     meta.cleanup = {};
+    meta.late.fallback = {};
   }
   AdvanceEra(meta.mode, era);
   if (log == nullptr || meta.mode.mode == Mode::kStrong) return scanned;
