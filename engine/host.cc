@@ -192,8 +192,7 @@ void Host::StartFlush(PortRequest id) {
     const MapSpace& space = machine->space();
     const bool is_ahead = reload != nullptr && reload->space == space;
     flush.groups.push_back({space.group, space.generation,
-                            is_ahead ? reload->known_applied : machine->applied().index,
-                            machine->meta().late});
+                            is_ahead ? reload->known_applied : machine->applied().index});
   }
   flush_ = std::move(flush);
   store_.StartFlush(id);

@@ -200,8 +200,7 @@ struct ChunkInstalled {
 struct FlushedGroup {
   GroupId group;
   Generation generation;
-  Index applied;        // durable in the map
-  LateState late = {};  // durable too: as of `applied`, or of the batch after it
+  Index applied;  // durable in the map
   friend bool operator==(const FlushedGroup&, const FlushedGroup&) = default;
 };
 struct MapFlushed {

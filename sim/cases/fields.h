@@ -99,15 +99,8 @@ QUORATE_FIELDS(Answered, id, group, at, answers, ok, merged)
 QUORATE_FIELDS(SnapshotOpened, id, group, entry, generation, ok, mode, merged)
 QUORATE_FIELDS(ChunkRead, id, group, number, rows, last, ok)
 QUORATE_FIELDS(ChunkInstalled, id, group, number, ok)
-void Fields(auto& io, Is<FlushedGroup> auto& x) {
-  auto& [group, generation, applied, late] = x;
-  io(group, generation, applied);
-}
-void Fields(auto& io, Is<MapFlushed> auto& x) {
-  auto& [id, groups, ok] = x;
-  io(id, groups, ok);
-  LateOfEachIfAny(io, groups);
-}
+QUORATE_FIELDS(FlushedGroup, group, generation, applied)
+QUORATE_FIELDS(MapFlushed, id, groups, ok)
 void Fields(auto& io, Is<GenerationSwitched> auto& x) {
   auto& [group, generation, applied, ok, mode, rows, next_expiry_ms, late] = x;
   io(group, generation, applied, ok, mode, rows, next_expiry_ms);
