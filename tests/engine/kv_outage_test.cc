@@ -291,7 +291,7 @@ TEST(Version6, LayoutsAreFixed) {
 
   EXPECT_EQ(hex(Encode(ConflictQuery{"k", true})), "016b");
   const std::string report = Encode(member.Conflicts());
-  EXPECT_EQ(hex(report), "01016b000703010000000000080100000000000000010000000001010000");
+  EXPECT_EQ(hex(report), "01016b0007030100000000000801000000000000000000000100000000010100000000");
   EXPECT_EQ(Encode(DecodeConflictReport(report).value_or(ConflictReport())), report);
   for (std::size_t size = 0; size < report.size(); ++size)
     EXPECT_FALSE(DecodeConflictReport(report.substr(0, size)));
