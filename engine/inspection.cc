@@ -51,14 +51,15 @@ void PutMembersAndGuards(Encoder& out, const SwitchOutlook& outlook) {
   for (const NodeSet* nodes : {&outlook.voters, &outlook.learners, &outlook.away, &outlook.debtors})
     EncodeNodes(*nodes, out);
   const SwitchGuards& guards = outlook.guards;
-  for (const bool flag : {guards.awaits_late_writes, guards.has_history, guards.is_late_list_full})
+  for (const bool flag : {guards.awaits_late_writes, guards.has_history, guards.is_late_list_full,
+                          guards.allows_fallback})
     out.U8(flag ? 1 : 0);
 }
 
 void GetMembersAndGuards(Decoder& in, SwitchOutlook& outlook) {
   for (NodeSet* nodes : {&outlook.voters, &outlook.learners, &outlook.away, &outlook.debtors})
     *nodes = DecodeNodes(in);
-  outlook.guards = {GetFlag(in), GetFlag(in), GetFlag(in)};
+  outlook.guards = {GetFlag(in), GetFlag(in), GetFlag(in), GetFlag(in)};
   if (outlook.voters.empty()) in.Fail();
 }
 

@@ -122,7 +122,7 @@ const char* RefusalText(SwitchStatus status) {
       return "";
     case SwitchStatus::kAwaitsLateWrites:
       return "a member may still hold late writes, which an eventual namespace only lists; deny "
-             "fallback and wait for them, or force the switch";
+             "fallback if it is allowed, then wait for them or force the switch";
     case SwitchStatus::kHasHistory:
       return "a namespace with a history cannot switch without a member; wait for the member, or "
              "remove it";
@@ -136,6 +136,12 @@ const char* RefusalText(SwitchStatus status) {
       return "the remaining members are not a majority of the voters; leave out fewer";
   }
   UNREACHABLE("switch status");
+}
+
+SwitchGuards GuardsOf(const LateState& late) {
+  return {.awaits_late_writes = late.is_open(),
+          .is_late_list_full = late.is_full(),
+          .allows_fallback = late.fallback.is_allowed};
 }
 
 std::string Encode(const SwitchMode& request) {
@@ -235,7 +241,9 @@ SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& stat
     return {SwitchStatus::kSwitched, state};
   if (through != 0) return {SwitchStatus::kOtherEpoch, state};
   if (back) return BeginSwitchToStrong(request, index, state, guards);
-  if (state.mode == Mode::kStrong && guards.awaits_late_writes && !request.force)
+  // Fallback must be denied first, because that entry gives the members their debts.
+  if (guards.allows_fallback ||
+      (state.mode == Mode::kStrong && guards.awaits_late_writes && !request.force))
     return {SwitchStatus::kAwaitsLateWrites, state};
   const ModeTransition* along = Find(state, ModeEvent::kAskEventual);
   INVARIANT(along != nullptr);

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/eventual/origin_log.h"
+#include "engine/late/state.h"
 #include "engine/mode/mode.h"
 
 namespace quorate {
@@ -53,8 +53,11 @@ struct SwitchGuards {
   bool awaits_late_writes = false;
   bool has_history = false;
   bool is_late_list_full = false;
+  bool allows_fallback = false;
   friend bool operator==(const SwitchGuards&, const SwitchGuards&) = default;
 };
+// Without `has_history`.
+SwitchGuards GuardsOf(const LateState& late);
 
 struct SwitchReply {
   SwitchStatus status = SwitchStatus::kSwitched;

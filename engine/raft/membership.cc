@@ -122,6 +122,9 @@ absl::Status Raft::WhyNotNow(const ChangeConfiguration& change, Replicas replica
   // What only one replica holds would leave with it.
   if (mode_.mode == Mode::kEventual && replicas == Replicas::kMayDiffer)
     return refuse(DropReason::kWrongMode, "the replicas of an eventual namespace may differ");
+  if (replicas == Replicas::kMayDiffer && !change.changes.empty() &&
+      (late().is_open() || applied_.index < leader->late_entry))
+    return refuse(DropReason::kWrongMode, "a member may hold late writes");
   if (applied_.index < maybe_switch_ || mode_.phase != Phase::kSteady)
     return refuse(DropReason::kChangePending, "the namespace may be about to switch its mode");
   if (leader->transfer || needs_state_)

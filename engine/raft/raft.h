@@ -108,6 +108,7 @@ struct Leader {
   MonoTime failed_until;  // and is not chosen again before
   MonoTime offer_at;      // without space: when leadership is offered next
   Index own_entry;        // its last one that nobody asked for
+  Index late_entry = {};  // the last of EntryKind::kLate that it has appended
   StallProbe stall_probe;
   friend bool operator==(const Leader&, const Leader&) = default;
 };

@@ -111,6 +111,7 @@ void Raft::AppendOwn(StepContext& context, Entry entry) {
   const Index index = Next(log_.last().index);
   if (entry.kind == EntryKind::kSwitchMode) maybe_switch_ = index;
   if (entry.kind == EntryKind::kSwitchStep) maybe_end_ = index;
+  if (entry.kind == EntryKind::kLate) leader.late_entry = index;
   const PersistSeq seq = context.out.Record(AppendEntries{group_, index, {entry}});
   log_.Append(std::span(&entry, 1), seq);
   leader.unapplied.push_back({index, CostOf(entry)});

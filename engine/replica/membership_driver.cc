@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/late/entry.h"
 #include "engine/replica/status.h"
 
 namespace quorate {
@@ -62,6 +63,42 @@ bool IsPermanentlyLost(const ReplicaContext& context, const Raft& raft, NodeId n
   return (!may_have_written || catalogue.IsLost(node)) && IsSilentOrStalled(context, raft, node);
 }
 
+bool MayHoldLateWrites(const LateState& late, NodeId node) {
+  return Contains(late.Debtors(), node) || late.AllowsFallbackOn(node);
+}
+
+bool IsLateStateCurrent(const Raft& raft) {
+  const Leader& leader = *raft.leadership();
+  return !raft.replays() && raft.applied() >= std::max(leader.barrier, leader.late_entry);
+}
+
+bool MustDrainFirst(const ReplicaContext& context, const Raft& raft, NodeId node) {
+  if (IsPermanentlyLost(context, raft, node)) return false;
+  SOMETIMES(MayHoldLateWrites(raft.late(), node), "members.waited_for_late_writes");
+  return !IsLateStateCurrent(raft) || MayHoldLateWrites(raft.late(), node);
+}
+
+// Cancels the debts of former members, and excludes the leaving ones from fallback.
+void UpdateDebts(ReplicaContext& context, Raft& raft) {
+  const LateState& late = raft.late();
+  if (!late.is_open() || !IsLateStateCurrent(raft) || raft.configuration_index() > raft.commit())
+    return;
+  const auto propose = [&](const LateEntry& entry) {
+    raft.ProposeOwn(context.step, EntryKind::kLate, Payload(EncodeLateEntry(entry)));
+  };
+  const Configuration& now = raft.configuration();
+  for (const NodeId node : late.Debtors()) {
+    if (!now.IsMember(node)) return propose(CancelDebts{node});
+  }
+  const MemberMap& wanted = context.catalogue.members();
+  if (!late.fallback.is_allowed || wanted.empty() ||
+      now.ordered_at > context.catalogue.members_at())
+    return;
+  NodeSet leaving = now.Members();
+  for (const auto& [node, info] : wanted) Remove(leaving, node);
+  if (leaving != late.leaving) propose(SetLeaving{leaving});
+}
+
 // Adds the next step of an eventual namespace to `change`. false: it has to wait.
 bool PlanEventualStep(const ReplicaContext& context, const Raft& raft,
                       ChangeConfiguration& change) {
@@ -85,7 +122,10 @@ bool PlanEventualStep(const ReplicaContext& context, const Raft& raft,
     const bool is_lost = IsPermanentlyLost(context, raft, *leaves);
     change.changes.push_back({is_lost ? ChangeKind::kRemove : ChangeKind::kAddLearner, *leaves});
   } else {
-    for (const NodeId node : now.learners) change.changes.push_back({ChangeKind::kRemove, node});
+    for (const NodeId node : now.learners) {
+      if (MustDrainFirst(context, raft, node)) return false;
+      change.changes.push_back({ChangeKind::kRemove, node});
+    }
     AddNoOpChange(now, change);
   }
   return true;
@@ -137,9 +177,9 @@ bool MembershipDriver::OnCatalogueChanged(const Catalogue& catalogue, MonoTime n
 }
 
 void MembershipDriver::Drive(ReplicaContext& context, const EraTable& eras) {
-  if (context.catalogue.members().empty()) return;
   for (const GroupId group : context.groups.Led()) {
     Raft& raft = context.groups.at(group);
+    UpdateDebts(context, raft);
     if (!HasWantedMembers(context.catalogue, raft)) {
       DriveGroup(context, eras, raft);
       context.groups.Touch(group);
@@ -213,7 +253,7 @@ void MembershipDriver::ChangeStrong(ReplicaContext& context, Raft& raft,
     return;
   }
   for (const NodeId node : now.Members()) {
-    if (transfers || wanted.contains(node)) continue;
+    if (transfers || wanted.contains(node) || MustDrainFirst(context, raft, node)) continue;
     // An entry that is not applied yet may create a namespace with the old members.
     if (is_system &&
         (raft.applied() != raft.log().last().index || !NamespacesHaveWantedMembers(context)))
@@ -294,12 +334,15 @@ std::optional<PendingChange> MembershipDriver::Pending(const ReplicaView& view,
                            !IsQuorum(present, is_available) ||
                            !IsQuorum(ConfigurationOf(WantedMembers(view)), is_available);
     for (const NodeId node : WantedMembers(view)) {
-      if (!is_available(node) && (needs_all || !present.IsVoter(node)))
+      if (!is_available(node) &&
+          ((needs_all && !Contains(raft.mode().absent, node)) || !present.IsVoter(node)))
         Insert(pending->blocked_by, node);
     }
     for (const NodeId node : present.Members()) {
-      if (raft.mode().mode == Mode::kEventual && !wanted.contains(node) &&
-          !view.catalogue.IsLost(node) && !is_available(node))
+      const bool may_hold_writes =
+          raft.mode().mode == Mode::kEventual || MayHoldLateWrites(raft.late(), node);
+      if (may_hold_writes && !wanted.contains(node) && !view.catalogue.IsLost(node) &&
+          !is_available(node))
         Insert(pending->blocked_by, node);
     }
   }

@@ -12,6 +12,8 @@
 //   first, which stops its writes. A member that was declared lost is waited for only while it is reachable and its disk works.
 //   Voters that stay are waited for only briefly, because they keep their writes. It is then enough that a majority of
 //   the present voters has reported, which covers every quorum write, and that a majority of the next ones holds the result.
+// Late writes: a leaving member is excluded from fallback, and stays until it has settled its debts. Those of a member that was
+//   removed as lost are cancelled.
 // Source: docs/operate/members.md.
 #pragma once
 #include <cstdint>

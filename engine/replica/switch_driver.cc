@@ -144,6 +144,8 @@ void AddMembersAndDebts(const ReplicaView& view, Now now, const Raft& raft,
                         SwitchOutlook& outlook) {
   outlook.voters = raft.configuration().incoming;
   outlook.learners = raft.configuration().learners;
+  outlook.debtors = raft.late().Debtors();
+  outlook.guards = GuardsOf(raft.late());
   outlook.away = OutOfTouch(raft, now.mono, view.options.election_timeout_max);
   for (const Progress& peer : raft.leadership()->peers) {
     if (view.peers.SessionOf(peer.node) == LinkSession()) Insert(outlook.away, peer.node);

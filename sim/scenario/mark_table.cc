@@ -213,6 +213,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"members.removal_cancelled", "a leaving member was added again"},
       {"members.returned", "a node that had been removed from a group rejoined it"},
       {"members.told_of_removal", "a removed node was told of its removal"},
+      {"members.waited_for_late_writes", "a member's removal waited for its late writes"},
       {"mode.asked_again", "a repeated switch request changed nothing"},
       {"mode.asked_again_behind_a_lost_leader",
        "a switch to eventual was requested again after the only leader that knew of it had "
