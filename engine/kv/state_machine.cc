@@ -329,7 +329,9 @@ void StateMachine::ApplySwitch(Index index, const Entry& entry, Round& round) {
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return;
   }
-  const SwitchReply reply = Decide(*request, index, round.meta.mode);
+  SwitchGuards guards = GuardsOf(round.meta.late);
+  guards.has_history = round.meta.history.has_value();
+  const SwitchReply reply = Decide(*request, index, round.meta.mode, guards);
   SOMETIMES(reply.status != SwitchStatus::kOtherEpoch && reply.now == round.meta.mode,
             "mode.asked_again");
   if (reply.now.era != round.meta.mode.era) {
