@@ -235,7 +235,7 @@ enum class RequestKind : std::uint8_t {
   // See engine/request/fallback.h. The first two have a batch of transactions that `SuitsFallback`.
   kFallbackRead,
   kFallbackWrite,
-  kStartFallback,  // the result is one byte, a FallbackObstacle
+  kStartFallback,  // with a payload it only checks; the result is one byte, a FallbackObstacle
   kLate,  // `payload` is an encoded SetFallback or ClearLateList, and the result a LateReply
 };
 struct ClientRequest {

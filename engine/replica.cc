@@ -77,7 +77,8 @@ MonoTime Replica::NextWakeup() const {
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
                    log_repair_.NextWakeup(), fork_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
-                   disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup()});
+                   disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup(),
+                   fallback_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -150,7 +151,9 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
           InGroup(group, [&](Raft& raft) { raft.OfferLeadership(step); });
       },
       [&](const LogRead& in) { OnLogRead(context, in); },
-      [&](const OriginRead& in) { OnOriginRead(context, in); },
+      [&](const OriginRead& in) {
+        if (!fallback_.OnOriginRead(context, in)) OnOriginRead(context, in);
+      },
       [&](const LogDamaged&) {
         log_repair_.VerifyAll({context, eras});
       },
@@ -180,7 +183,8 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const Answered& in) {
         if (!in.ok) return Halt(context, StopReason::kDataLoss);
         if (strips_.OnAnswered(context, in) || conflicts_.OnAnswered(context, in)) return;
-        if (!AnswerEventualReads(context, eras, in)) forwarding_.OnQueryAnswered(context, in);
+        if (!AnswerEventualReads(context, eras, in))
+          forwarding_.OnQueryAnswered(context, in, fallback_);
       },
       [&](const SnapshotOpened& in) {
         InGroup(in.group, [&](Raft& raft) { raft.OnSnapshotOpened(step, in); });
@@ -198,6 +202,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         forwarding_.OnRequests(context, in.requests);
         for (const ClientRequest& request : in.requests) {
           if (request.kind == RequestKind::kConflicts) conflicts_.OnClientRequest(context, request);
+          if (request.kind == RequestKind::kStartFallback) fallback_.OnStart(context, request);
         }
       },
       [&](const TransferLeadership& in) { OnTransfer(context, in); },
@@ -518,6 +523,7 @@ void Replica::Settle(ReplicaContext& context) {
   heartbeats_.SendHeartbeats(context);
   Heartbeater::SendReplies(context.step);
   expiry_.OnEffects(out_.effects());
+  fallback_.Finish(context);
   if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
   if (cluster_version() >= kClusterVersion2) digests_.Enable();
   digests_.Finish(context.step);

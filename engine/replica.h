@@ -112,6 +112,7 @@ class Replica {
   std::uint64_t refused_votes(DropReason reason) const { return out_.refused_votes(reason); }
   std::size_t requests_under_way() const { return forwarding_.size(); }
   const Forwarding& forwarding() const { return forwarding_; }
+  const Fallback& fallback() const { return fallback_; }
   const DigestExchange& digests() const { return digests_; }
   bool disk_stalled() const { return disk_.IsLogStalled(options_); }
   // The members whose link has broken repeatedly, or has cost them a leadership (link_monitor.h).
@@ -184,6 +185,7 @@ class Replica {
   LateLogs late_;
   LateDrain drain_;
   Forwarding forwarding_;
+  Fallback fallback_;
   SwitchDriver switches_;
   MembershipDriver membership_;
   Heartbeater heartbeats_;

@@ -87,6 +87,7 @@ const char* HealthMonitor::WhyNotReady(const Replica& replica, GroupId group, Mo
   if (replica.removal().is_removed()) return "removed from the cluster";
   const Raft* const raft = replica.group(group);
   if (raft == nullptr || !raft->configuration().IsValid()) return "no replica yet";
+  if (replica.fallback().StatusOf(group).phase == FallbackPhase::kActive) return nullptr;
   const Freshness freshness = catch_up_.FreshnessOf(group);
   if (freshness == Freshness::kNeedsSnapshot) return NameOf(freshness);
   const bool needs_leader = group != kSystemGroup && raft->mode().mode == Mode::kStrong;

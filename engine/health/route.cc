@@ -56,6 +56,10 @@ Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group
   const Raft* const raft = replica.group(group);
   if (replica.removal().is_removed() || raft == nullptr || !raft->configuration().IsValid())
     return {};
+  // The timer also fires on a minority node, which should not attract the clients of a healthy majority.
+  if (const FallbackStatus fallback = replica.fallback().StatusOf(group);
+      fallback.phase == FallbackPhase::kActive)
+    return {fallback.is_manual ? replica.self() : NodeId(), false, true};
   const bool is_usable = IsUsable(replica, health, *raft, now);
   const NodeId leader = LiveLeader(replica, *raft, now);
   if (leader == replica.self()) return {is_usable ? leader : NodeId(), !is_usable, is_usable};

@@ -8,6 +8,7 @@
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
 #include "engine/replica/status.h"
+#include "engine/request/fallback_overlay.h"
 #include "engine/rows/quota.h"
 
 namespace quorate::admission {
@@ -55,6 +56,15 @@ bool PutsQuorumAtRisk(const ReplicaContext& context, const ClientRequest& reques
   return !members.empty() && !IsQuorum(ConfigurationOf(members), works);
 }
 
+bool MisusesFallback(const ClientRequest& request) {
+  const bool writes = request.kind == RequestKind::kFallbackWrite;
+  if (!writes && request.kind != RequestKind::kFallbackRead) return false;
+  const TxnBatch batch = FallbackBatchOf(request.payload);
+  return batch.txns.empty() || std::ranges::any_of(batch.txns, [writes](const Txn& txn) {
+           return Summarize(txn).writes != writes;
+         });
+}
+
 Duration ClockOffset(const StepContext& step) {
   return {step.clock.DateAt(step.now).ns - step.now.mono.ns};
 }
@@ -73,6 +83,7 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
     return Refusal::kMalformed;
   if (request.group == kEveryGroup) return Refusal::kMalformed;
   if (request.payload.size() > MaxPayloadBytes(request, options.kv)) return Refusal::kTooBig;
+  if (MisusesFallback(request)) return Refusal::kMalformed;
   if (request.kind == RequestKind::kSwitchMode) {
     const std::optional<SwitchMode> wanted = DecodeSwitchMode(request.payload.bytes());
     if (!wanted) return Refusal::kMalformed;

@@ -55,6 +55,7 @@ void EmitOutcome(ReplicaContext& context, RequestId id, GroupId group, Outcome o
 void Forwarding::OnRequests(ReplicaContext& context, const std::vector<ClientRequest>& requests) {
   for (auto one = requests.begin(); one != requests.end(); ++one) {
     if (one->kind == RequestKind::kConflicts) continue;  // see ConflictPoll
+    if (one->kind == RequestKind::kStartFallback) continue;
     const auto next = one + 1;
     const bool continues = next != requests.end() && next->group == one->group &&
                            one->kind == RequestKind::kRead && next->kind == RequestKind::kRead;
@@ -86,6 +87,12 @@ void Forwarding::Route(ReplicaContext& context, PendingRequest& pending) {
   // A repair takes as long as a snapshot does: the client should try another node.
   if (raft->state_fault() != StateFault::kNone && !pending.exposed)
     return RefuseUnlessExposed(context, pending, Refusal::kLoading);
+  if (pending.uses_fallback()) {
+    if (raft->replays() || raft->mode().mode != Mode::kStrong)
+      return RefuseUnlessExposed(context, pending, Refusal::kBehind);
+    return ReadBatches::Evaluate(context.step, table_, group, {pending.request.id},
+                                 raft->applied());
+  }
   if (pending.stage != RequestStage::kReady && !CheckMode(context, *raft, pending)) return;
   if (pending.request.kind == RequestKind::kStaleRead && !NeedsReadIndex(context, *raft, pending))
     return;
@@ -118,6 +125,11 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   // A session's writes were made in a strong era, and their results are known in every mode.
   const Mode serves = pending.request.session != SessionId() ? Mode::kStrong : mode.mode;
   if (pending.request.require_mode.value_or(serves) != serves) return refuse(Refusal::kWrongMode);
+  if (Token token; mode.mode == Mode::kStrong && !pending.request.token.empty() &&
+                   Decode(pending.request.token.bytes(), token) &&
+                   LacksLateWrites(raft, context.catalogue, token))
+    return refuse(admission::IsPartitioned(context, raft.group()) ? Refusal::kBehind
+                                                                  : Refusal::kLatePending);
   if (admission::WaitsForClock(context.step, raft, pending)) {
     SOMETIMES(true, "clock.request_waited");
     const bool in_vain =
@@ -380,11 +392,15 @@ void Forwarding::OnApplied(ReplicaContext& context, GroupId group) {
     Finish(context, table_.at(id), DoneAt(context.groups.at(group).applied(), Payload()));
 }
 
-void Forwarding::OnQueryAnswered(ReplicaContext& context, const Answered& answered) {
+void Forwarding::OnQueryAnswered(ReplicaContext& context, const Answered& answered,
+                                 Fallback& fallback) {
   for (const QueryAnswer& answer : answered.answers) {
     PendingRequest* pending = table_.Find(answer.request);
     if (pending == nullptr) continue;  // its deadline has passed
-    if (!ReadBatches::ShowsOverdueKey(context, *pending, answer.reply)) {
+    if (pending->uses_fallback()) {
+      Reply reply = fallback.Serve(context, pending->request, answer.reply, answered.at.index);
+      Finish(context, *pending, std::move(reply.outcome), reply.after);
+    } else if (!ReadBatches::ShowsOverdueKey(context, *pending, answer.reply)) {
       Finish(context, *pending, DoneAt(answered.at.index, answer.reply));
     } else if (context.step.clock.starts_soon()) {
       table_.SetStage(*pending, RequestStage::kParked);  // it is read again with cluster time
@@ -503,13 +519,13 @@ void Forwarding::GiveUp(ReplicaContext& context, PendingRequest& pending, Refusa
   Finish(context, pending, Interrupted(pending, refusal));
 }
 
-void Forwarding::Finish(ReplicaContext& context, PendingRequest& pending, Outcome outcome) {
+void Forwarding::Finish(ReplicaContext& context, PendingRequest& pending, Outcome outcome,
+                        PersistSeq after) {
   const RequestId id = pending.request.id;
   const GroupId group = pending.request.group;
   const MonoTime arrived_at = pending.arrived_at;
   // A key that a stale read has seen expired must stay expired after a restart.
-  const bool is_stale = pending.request.kind == RequestKind::kStaleRead;
-  const PersistSeq after = is_stale ? context.step.expiries.WriteOf(group) : PersistSeq();
+  if (pending.request.kind == RequestKind::kStaleRead) after = context.step.expiries.WriteOf(group);
   Remove(pending);
   if (!IsOwn(id)) return EmitOutcome(context, id, group, std::move(outcome), after);
   if (outcome.kind != OutcomeKind::kDone)

@@ -3,7 +3,7 @@
 // Model: the node keeps a request until it can reply. A write is numbered (write_numbers.h) and sent to the group's
 //   leader. An inspection travels like a write, but the leader replies without a log entry. A read joins a batch
 //   (read_batches.h). A request to an eventual namespace is handed to its era (eventual_requests.h). A request to a
-//   namespace that is not known here yet is parked.
+//   namespace that is not known here yet is parked. A request for fallback queries this node's state, and fallback.h completes it.
 // Retries: at once for a new leader, term or link; after `Options::resend` if the leader refused; and with a pause that
 //   doubles up to `election_timeout_max` if it does not reply.
 // Mode switches: waiting requests are refused. A write that was sent is still retried, because only the log can tell
@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "engine/replica/context.h"
+#include "engine/request/fallback.h"
 #include "engine/request/read_batches.h"
 #include "engine/request/request_table.h"
 #include "engine/request/write_numbers.h"
@@ -39,7 +40,7 @@ class Forwarding {
   // `inspection` is empty if the node that was asked is not the leader.
   void OnInspected(ReplicaContext& context, RequestId id, const Payload& inspection);
   void OnConfirmed(ReplicaContext& context, const RaftEvents::Confirmed& confirmed);
-  void OnQueryAnswered(ReplicaContext& context, const Answered& answered);
+  void OnQueryAnswered(ReplicaContext& context, const Answered& answered, Fallback& fallback);
   // The disk is nearly full, so reads that wait for entries which this node lacks are refused.
   void OnSpaceLow(ReplicaContext& context);
   // The namespace is in another era, or the replay of its log has ended.
@@ -84,7 +85,8 @@ class Forwarding {
   void FinishWrite(ReplicaContext& context, RequestId id, Index took_effect, const Payload& result);
   void RefuseUnlessExposed(ReplicaContext& context, PendingRequest& pending, Refusal refusal);
   void GiveUp(ReplicaContext& context, PendingRequest& pending, Refusal refusal);
-  void Finish(ReplicaContext& context, PendingRequest& pending, Outcome outcome);
+  void Finish(ReplicaContext& context, PendingRequest& pending, Outcome outcome,
+              PersistSeq after = {});
   void Remove(PendingRequest& pending);
 
   RequestTable table_;

@@ -5,6 +5,7 @@
 
 #include "engine/kv/reply.h"
 #include "engine/kv/txn.h"
+#include "engine/request/fallback_overlay.h"
 
 namespace quorate {
 namespace {
@@ -165,7 +166,10 @@ void ReadBatches::Evaluate(StepContext& step, RequestTable& table, GroupId group
   for (const RequestId id : requests) {
     PendingRequest& pending = table.at(id);
     table.SetStage(pending, RequestStage::kEvaluated);
-    query.items.push_back({.request = id, .query = pending.request.payload});
+    const ClientRequest& request = pending.request;
+    query.items.push_back({id, request.kind == RequestKind::kFallbackWrite
+                                   ? DeletedKeysQuery(FallbackBatchOf(request.payload))
+                                   : request.payload});
   }
   step.out.Emit(std::move(query));
 }

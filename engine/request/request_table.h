@@ -49,8 +49,14 @@ struct PendingRequest {
   // Of a write with an expiry time that arrived before the clock was verified: estimated minus monotonic time.
   std::optional<Duration> estimate;
 
+  bool uses_fallback() const {
+    return request.kind == RequestKind::kFallbackRead ||
+           request.kind == RequestKind::kFallbackWrite;
+  }
+  // A fallback write is pending only during its query.
   bool is_read() const {
-    return request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
+    return request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead ||
+           uses_fallback();
   }
 };
 

@@ -14,7 +14,34 @@ Planned PlanQuota(const Context& context, const LimitNamespace& request) {
                    Encode(SetQuota{request.quota, machine->quota().change}));
 }
 
+ClientRequest PolicyRequest(const ChangeFallback& change, const LateState& known) {
+  const std::int64_t ms = Milliseconds(1).ns;
+  const auto after_ms = static_cast<std::uint64_t>(
+      change.is_allowed && change.after > Duration() ? (change.after.ns - 1) / ms + 1 : 0);
+  return RequestIn(
+      {change.group}, RequestKind::kLate,
+      EncodeLateEntry(SetFallback{{change.is_allowed, after_ms}, known.fallback_change}));
+}
+
+bool ConcernsLateWrites(const Request& request) {
+  if (const auto* const wanted = std::get_if<SwitchNamespace>(&request))
+    return !wanted->absent.empty();
+  return std::holds_alternative<ChangeFallback>(request) ||
+         std::holds_alternative<ClearLateWrites>(request) ||
+         std::holds_alternative<StartFallback>(request);
+}
+
 Planned PlanCall(const Context& context, const Scope& scope, const Request& request) {
+  if (ConcernsLateWrites(request) && context.replica().cluster_version() < kClusterVersion6)
+    return NotApplied(Refusal::kNone, Failure::kNeedsVersion6);
+  if (const auto* const change = std::get_if<ChangeFallback>(&request)) {
+    const Raft* const raft = context.replica().group(change->group);
+    return PolicyRequest(*change, raft == nullptr ? LateState() : raft->late());
+  }
+  if (const auto* const clear = std::get_if<ClearLateWrites>(&request))
+    return RequestIn(scope, RequestKind::kLate, EncodeLateEntry(ClearLateList{clear->upto}));
+  if (const auto* const start = std::get_if<StartFallback>(&request))
+    return RequestIn(scope, RequestKind::kStartFallback, start->only_checks ? "check" : "");
   if (std::holds_alternative<AwaitCatalogue>(request)) {
     ClientRequest read = RequestIn(scope, RequestKind::kRead, "");
     read.timeout =
@@ -79,6 +106,18 @@ void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outc
     result.body = Decoded(DecodeCatalogueReply(reply));
     return waits.ForCatalogue(context, ticket, std::move(result));
   }
+  if (kind == RequestKind::kLate) {
+    const auto& late = result.body.emplace<LateReply>(Decoded(DecodeLateReply(reply)));
+    const auto* const change = std::get_if<ChangeFallback>(&call.request);
+    // This node may not have applied the last change yet, even if it has acknowledged it.
+    if (change != nullptr && late.status == LateStatus::kChanged &&
+        !std::exchange(call.is_retry, true)) {
+      call.sent = PolicyRequest(*change, late.now);
+      return Send(context, ticket, std::move(call));
+    }
+  }
+  if (kind == RequestKind::kStartFallback)
+    result.body = static_cast<FallbackObstacle>(reply.front());
   if (kind == RequestKind::kSwitchMode) result.body = Decoded(DecodeSwitchReply(reply));
   if (kind == RequestKind::kSetQuota) result.body = Decoded(DecodeQuotaReply(reply));
   if (kind == RequestKind::kConflicts) result.body = Decoded(DecodeConflictReport(reply));
@@ -108,8 +147,14 @@ void Calls::OnInspected(const Context& context, Ticket ticket, Call call, const 
     result.body = SwitchReply{SwitchStatus::kSwitched, now};
     return context.Finish(ticket, std::move(result));
   }
-  call.sent =
-      RequestIn(call.scope, RequestKind::kSwitchMode, Encode(SwitchMode{wanted->mode, epoch}));
+  // Below version 6 there is nothing to force, and no encoding for it.
+  const SwitchMode order{wanted->mode, epoch, wanted->absent,
+                         wanted->force && context.replica().cluster_version() >= kClusterVersion6};
+  if (const std::optional<SwitchStatus> refused = WhyRefused(order, seen.outlook)) {
+    result.body = SwitchReply{*refused, now};
+    return context.Finish(ticket, std::move(result));
+  }
+  call.sent = RequestIn(call.scope, RequestKind::kSwitchMode, Encode(order));
   Send(context, ticket, std::move(call));
 }
 

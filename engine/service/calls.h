@@ -17,6 +17,7 @@ class Calls {
     Scope scope;
     Request request;
     ClientRequest sent = {};
+    bool is_retry = false;
   };
 
   void Send(const Context& context, Ticket ticket, Call call);

@@ -184,7 +184,8 @@ bool Connection::StartsSequence(const Context& context, Sequences& sequences) {
   Slot& first = SlotOf(next_);
   has_dependent_requests_ &=
       first.may_be_in_sequence && !IsLockedOut(context.replica().catalogue(), first);
-  if (!has_dependent_requests_) return false;
+  if (!has_dependent_requests_ || KeyPathOf(context, first).kind != KeyPath::Kind::kUsual)
+    return false;
   if (finished_ < next_ || (FreeResultBytes() == 0 && next_ != first_)) return true;
   Sequence sequence(context, first.scope, FreeResultBytes(), typical_read_bytes_);
   for (std::uint64_t number = next_; number < first_ + slots_.size(); ++number) {
@@ -241,6 +242,10 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
       return false;
     }
   }
+  const KeyPath path = KeyPathOf(context, slot);
+  if (path.kind != KeyPath::Kind::kWait) awaits_drain_until_ = kNever;
+  if (path.refusal != Refusal::kNone) return TryRefuse(context, slot, path);
+  slot.uses_fallback = path.kind == KeyPath::Kind::kFallback;
   if (slot.summary.writes) return TryStartWrite(context, parts, slot);
   if (std::holds_alternative<RunProcedure>(slot.request))
     return TryStartProcedure(context, parts, slot);
@@ -250,9 +255,32 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
   return true;
 }
 
+KeyPath Connection::KeyPathOf(const Context& context, const Slot& slot) const {
+  if (!UsesKeys(slot.request)) return {};
+  const Execute* const execute =
+      restore_ == RestoreId() ? std::get_if<Execute>(&slot.request) : nullptr;
+  return ChooseKeyPath(context, slot.scope, execute, TokenOf(slot.scope.group));
+}
+
+// The requests of a pipeline share one timeout.
+bool Connection::TryRefuse(const Context& context, const Slot& slot, KeyPath path) {
+  const MonoTime now = context.now.mono;
+  if (path.kind == KeyPath::Kind::kWait) {
+    awaits_drain_until_ = std::min(awaits_drain_until_, now + context.options.request_timeout);
+    if (now < awaits_drain_until_) {
+      claimed_until_ = std::min(awaits_drain_until_, now + context.options.heartbeat);
+      return false;
+    }
+    if (&slot == &slots_.back()) awaits_drain_until_ = kNever;
+  }
+  if (std::holds_alternative<Watch>(slot.request)) watches_.Fail();
+  context.Finish({id_, next_}, NotApplied(path.refusal));
+  return true;
+}
+
 bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot& slot) {
   auto& execute = std::get<Execute>(slot.request);
-  const WriteOptions options{slot.scope, execute.copies};
+  const WriteOptions options{slot.scope, execute.copies, slot.uses_fallback};
   const std::size_t values = ValuesReturnedBy(slot.summary);
   const std::size_t value_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
   PendingWrite write{.ticket = {id_, next_},
@@ -277,7 +305,8 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   write.txn = std::move(execute.txn);
   if (execute.at_least) write.at_least = Payload(Encode(*execute.at_least));
   parts.writes.Add(context, options, std::move(write), slot.footprint);
-  if (execute.shows_versions) parts.writes.ShowVersions(options, slot.footprint);
+  if (execute.shows_versions && !slot.uses_fallback)
+    parts.writes.ShowVersions(options, slot.footprint);
   return true;
 }
 
@@ -354,6 +383,7 @@ void Connection::AddRead(const Context& context, Slot& slot, Execute& execute) {
   const GroupId group = slot.scope.group;
   if (IsAheadOfReplica(context, group) || (is_history && LacksHistory(context, group)))
     options.kind = RequestKind::kRead;
+  if (slot.uses_fallback) options.kind = RequestKind::kFallbackRead;
   reads_.push_back({ticket, options, std::move(execute.txn),
                     execute.at_least ? Payload(Encode(*execute.at_least)) : Payload(),
                     slot.summary.has_range && !is_history});

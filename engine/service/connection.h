@@ -15,6 +15,7 @@
 #include "engine/api/service.h"
 #include "engine/base/block_pool.h"
 #include "engine/service/calls.h"
+#include "engine/service/fallback_gate.h"
 #include "engine/service/key_locks.h"
 #include "engine/service/procedures.h"
 #include "engine/service/reads.h"
@@ -67,7 +68,7 @@ class Connection final : public ConnectionView {
   }
   // Starts all requests that may start.
   void Start(const Context& context, SharedParts& parts);
-  // After `Start`: its next request waits for a claim or a restore until then, or until the namespace changes.
+  // After `Start`: its next request waits for a claim, a restore or a drain until then, or until the namespace changes.
   MonoTime claimed_until() const { return claimed_until_; }
   void Finish(const Catalogue& catalogue, std::uint64_t number, Result&& result);
   void DeferRead();
@@ -86,6 +87,7 @@ class Connection final : public ConnectionView {
     Footprint footprint;
     bool is_checked = false;
     bool may_be_in_sequence = false;
+    bool uses_fallback = false;
     std::size_t values_returned = 0;  // that it counts in `returned_values_`
     OwnedTxn compares;                // of the watched keys, for a procedure
     ClaimWait claim_wait;
@@ -107,6 +109,9 @@ class Connection final : public ConnectionView {
   // false: the next request is to start by itself.
   bool StartsSequence(const Context& context, Sequences& sequences);
   bool TryStart(const Context& context, SharedParts& parts, Slot& slot);
+  KeyPath KeyPathOf(const Context& context, const Slot& slot) const;
+  // Refuses the next request, unless it may still wait for the drain.
+  bool TryRefuse(const Context& context, const Slot& slot, KeyPath path);
   bool TryStartWrite(const Context& context, SharedParts& parts, Slot& slot);
   bool TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot);
   bool HasSpaceForValues(std::size_t values, std::size_t value_bytes) const;
@@ -123,6 +128,7 @@ class Connection final : public ConnectionView {
   std::optional<Duration> wait_limit_;
   RestoreId restore_;
   MonoTime awaits_restore_until_ = kNever;
+  MonoTime awaits_drain_until_ = kNever;
   std::deque<Slot, PoolAllocator<Slot>> slots_;
   std::uint64_t first_ = 0;         // the number of slots_.front()
   std::uint64_t next_ = 0;          // of the first request that has not started

@@ -7,7 +7,8 @@ namespace {
 
 bool IsCausedBySwitch(const Context& context, const Scope& scope, const Outcome& outcome) {
   if (outcome.kind != OutcomeKind::kNotApplied) return false;
-  if (outcome.refusal == Refusal::kSwitching) return true;
+  if (outcome.refusal == Refusal::kSwitching || outcome.refusal == Refusal::kLatePending)
+    return true;
   if (outcome.refusal == Refusal::kWrongEpoch) return !scope.required_mode;
   const Raft* const raft = context.replica().group(scope.group);
   if (raft == nullptr || raft->mode().mode != Mode::kEventual) return false;
@@ -21,8 +22,9 @@ bool IsCausedBySwitch(const Context& context, const Scope& scope, const Outcome&
 
 void EngineQueue::Send(Part part, Ticket ticket, ClientRequest request, MonoTime now) {
   request.id = last_ = Next(last_);
-  const bool is_read =
-      request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
+  const bool is_read = request.kind == RequestKind::kRead ||
+                       request.kind == RequestKind::kStaleRead ||
+                       request.kind == RequestKind::kFallbackRead;
   in_flight_.emplace_hint(in_flight_.end(), last_,
                           Sender{part, ticket, is_read, now, request.group});
   requests_.push_back(std::move(request));
@@ -103,7 +105,8 @@ Result ResultOf(const Scope& scope, const Outcome& outcome) {
                             .result = {},
                             .token = outcome.token,
                             .unverified = outcome.unverified,
-                            .standing = outcome.standing}};
+                            .standing = outcome.standing,
+                            .by_fallback = outcome.by_fallback}};
   if (outcome.refusal == Refusal::kWrongMode && scope.required_mode && outcome.standing &&
       outcome.standing->mode != *scope.required_mode)
     result.outcome.refusal = Refusal::kWrongEpoch;

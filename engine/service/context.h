@@ -120,7 +120,7 @@ Result Done();
 // The outcome without its payload. A refusal for the mode that the scope requires is reported as kWrongEpoch.
 Result ResultOf(const Scope& scope, const Outcome& outcome);
 
-// Decides whether a request that a mode switch has refused is sent again. It is, until the request timeout.
+// Decides whether a request that a mode switch or undecided late writes have held up is sent again. It is, until the request timeout.
 class SwitchRetries {
  public:
   // When to send it again; nullopt: the outcome is final.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/service/fallback_gate.h"
+
 namespace quorate::service {
 
 void Waits::ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
@@ -40,11 +42,15 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
     context.Finish(ticket, std::move(*result));
     return true;
   }
-  const auto& wanted = std::get<Holders>(wait.what);
-  const std::size_t count = replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
+  auto& wanted = std::get<Holders>(wait.what);
   const Raft* const raft = replica.group(wanted.group);
+  // A late write is replicated by the entry that decides it.
+  const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token);
+  if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
+  const std::size_t count =
+      is_late ? 0 : replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
   const bool may_learn_more =
-      raft != nullptr && (raft->mode().mode == Mode::kEventual || raft->leads());
+      raft != nullptr && (is_late || raft->mode().mode == Mode::kEventual || raft->leads());
   if (!is_due && may_learn_more && std::cmp_less(count, wanted.count)) return false;
   Result result = Done();
   result.body = Replicas{.count = count};

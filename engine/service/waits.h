@@ -31,6 +31,7 @@ class Waits {
     Payload token;
     Index commit;
     std::int64_t count = 0;
+    bool is_late = false;
   };
   struct Wait {
     std::variant<Holders, Result> what;

@@ -46,6 +46,7 @@ TxnResult AllOk(std::size_t operations, Revision revision) {
 }  // namespace
 
 WritePath PathOf(const Context& context, const WriteOptions& options, bool needs_version4) {
+  if (options.uses_fallback) return WritePath::kLog;  // it is batched alike
   const Replica& replica = context.replica();
   const Scope& scope = options.scope;
   const Raft* const raft = replica.group(scope.group);
@@ -194,7 +195,8 @@ void Writes::SendLegacy(const Context& context, WriteBatch batch) {
 void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step) {
   if (auto* const request = std::get_if<ClientRequest>(&step)) {
     const Ticket ticket = batch.writes.front().ticket;
-    const auto& [scope, copies] = batch.options;
+    const auto& [scope, copies, uses_fallback] = batch.options;
+    if (uses_fallback) request->kind = RequestKind::kFallbackWrite;
     request->copies = copies;
     request->token = batch.writes.front().at_least;
     if (const std::optional<WriteId>& id = batch.writes.front().request_id) {

@@ -23,6 +23,7 @@ namespace quorate::service {
 struct WriteOptions {
   Scope scope;
   Copies copies = kOneCopy;
+  bool uses_fallback = false;
   friend bool operator==(const WriteOptions&, const WriteOptions&) = default;
 };
 

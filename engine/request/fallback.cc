@@ -1,0 +1,289 @@
+#include "engine/request/fallback.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "engine/full_disk.h"
+#include "engine/late/entry.h"
+#include "engine/request/admission.h"
+
+namespace quorate {
+namespace {
+
+// A follower that may not campaign never forgets its leader.
+bool HearsLeader(const ReplicaView& view, const Raft& raft, MonoTime now) {
+  return raft.leads() ||
+         (raft.leader() != NodeId() &&
+          view.peers.HeardSince(raft.leader(), now - admission::RecoveryTime(view.options)));
+}
+
+bool IsLateStateStale(const Raft& raft) {
+  return raft.replays() || (raft.incoming() && raft.incoming()->phase == InstallPhase::kSwitching);
+}
+
+LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
+  return {raft.group(), raft.mode().era,
+          view.catalogue.OriginOf(view.self(), view.identity.incarnation)};
+}
+
+// During a replay, they may be of an era that the state has not reached yet.
+bool HasUndecidedFallback(const LateLogs& late, const Raft& raft) {
+  return std::ranges::any_of(late.IdsOf(raft.group()), [&](const LateLogId& id) {
+    return id.era >= raft.mode().era && late.Find(id)->pending() > 0;
+  });
+}
+
+}  // namespace
+
+bool LacksLateWrites(const Raft& raft, const Catalogue& catalogue, const Token& token) {
+  const ModeState& mode = raft.mode();
+  if (token.era > mode.era || (token.era == mode.era && mode.mode != Mode::kStrong)) return false;
+  // A replica that is behind the token may not know yet that fallback is allowed.
+  const bool is_behind = token.seen.Of(kLogOrigin).value() > raft.applied().value();
+  if (!is_behind && !IsLateStateStale(raft) && !raft.late().IsOpen(token.era)) return false;
+  const LateEra* const era = raft.late().Find(token.era);
+  return std::ranges::any_of(token.seen.origins(), [&](const OriginAt& at) {
+    if (at.origin == kLogOrigin || (era != nullptr && era->CursorOf(at.origin).seq >= at.seq))
+      return false;
+    // A fallback write has one copy, and the current era may never close.
+    const auto origin = catalogue.origins().find(at.origin);
+    return token.era < mode.era || origin == catalogue.origins().end() ||
+           !(catalogue.IsRetired(at.origin) || catalogue.IsLost(origin->second.node));
+  });
+}
+
+// ---- entering and leaving --------------------------------------------------------------------------------------
+
+FallbackObstacle Fallback::WhyNotServed(const ReplicaView& view, const Raft& raft) const {
+  if (IsLateStateStale(raft)) return FallbackObstacle::kLoading;
+  if (raft.mode().mode != Mode::kStrong) return FallbackObstacle::kNotStrong;
+  if (!raft.late().fallback.is_allowed) return FallbackObstacle::kNotAllowed;
+  const LateLogId id = FallbackLogOf(view, raft);
+  if (!Contains(raft.configuration().incoming, view.self()) || id.origin == OriginId() ||
+      !raft.late().AllowsFallbackOn(view.self()))
+    return FallbackObstacle::kNotVoter;
+  if (raft.late().is_full()) return FallbackObstacle::kListFull;
+  const auto group = groups_.find(raft.group());
+  const LateBacklog backlog = view.late.Pending(raft.group());
+  const LateLog* const own = view.late.Find(id);
+  if (group == groups_.end() || group->second.log != id || !backlog.is_checked ||
+      view.groups.at(kSystemGroup).replays() ||
+      (own != nullptr && group->second.overlay.last() < own->log.last().seq))
+    return FallbackObstacle::kLoading;
+  return backlog.entries > (own == nullptr ? 0 : own->pending()) ? FallbackObstacle::kEarlierWrites
+                                                                 : FallbackObstacle::kNone;
+}
+
+FallbackObstacle Fallback::ObstacleOf(const ReplicaView& view, const Raft& raft,
+                                      MonoTime now) const {
+  const FallbackObstacle obstacle = WhyNotServed(view, raft);
+  if (obstacle != FallbackObstacle::kNone) return obstacle;
+  return HearsLeader(view, raft, now) ? FallbackObstacle::kHasLeader : FallbackObstacle::kNone;
+}
+
+void Fallback::OnStart(ReplicaContext& context, const ClientRequest& request) {
+  Reply reply{request.id,
+              context.step.boot_write,
+              {OutcomeKind::kNotApplied,
+               context.is_removed ? Refusal::kRemoved : Refusal::kNoSuchNamespace,
+               {},
+               {}}};
+  const Raft* const raft = context.groups.Find(request.group);
+  if (raft != nullptr && !context.is_removed) {
+    const FallbackObstacle obstacle = ObstacleOf(context.view(), *raft, context.step.now.mono);
+    if (obstacle == FallbackObstacle::kNone && request.payload.empty()) {
+      groups_.at(request.group).is_manual = true;
+      Update(context, request.group);
+    }
+    reply.after = std::max(reply.after, raft->acts_since());
+    reply.outcome = {OutcomeKind::kDone,
+                     Refusal::kNone,
+                     {},
+                     Payload(std::string(1, static_cast<char>(obstacle)))};
+    reply.outcome.standing = raft->standing();
+  }
+  context.step.out.Emit(std::move(reply));
+}
+
+void Fallback::Finish(ReplicaContext& context) {
+  for (const GroupId id : context.groups.touched()) Update(context, id);
+  if (context.step.now.mono < NextWakeup()) return;
+  for (auto group = groups_.begin(); group != groups_.end();) Update(context, (group++)->first);
+  sweep_at_ = context.step.now.mono + context.step.options.heartbeat;
+}
+
+void Fallback::Update(ReplicaContext& context, GroupId id) {
+  const Raft* const raft = context.groups.Find(id);
+  const bool has_undecided =
+      raft != nullptr && !context.late.logs().empty() && HasUndecidedFallback(context.late, *raft);
+  if (raft == nullptr || !(has_undecided || raft->late().fallback.is_allowed) ||
+      context.is_removed) {
+    groups_.erase(id);
+    return;
+  }
+  Group& group = groups_[id];
+  const MonoTime now = context.step.now.mono;
+  // A node that restarts without a quorum would otherwise be back at its last flush, perhaps from before the policy.
+  if (!IsLateStateStale(*raft) && raft->applied() > group.recorded &&
+      (now >= sweep_at_ || group.recorded == Index())) {
+    group.recorded = raft->applied();
+    context.step.out.Record(ActInMode{id, group.recorded});
+  }
+  FollowLog(context, *raft, group);
+  group.leaderless_since =
+      HearsLeader(context.view(), *raft, now) ? kNever : std::min(group.leaderless_since, now);
+  FallbackPhase phase = FallbackPhase::kOff;
+  if (ShouldBeActive(context, *raft, group)) {
+    phase = FallbackPhase::kActive;
+  } else if (has_undecided) {
+    phase =
+        admission::IsPartitioned(context, id) ? FallbackPhase::kBlocked : FallbackPhase::kDraining;
+  }
+  SOMETIMES(phase != group.phase && phase == FallbackPhase::kActive, "fallback.entered");
+  SOMETIMES(phase != group.phase && group.phase == FallbackPhase::kActive, "fallback.left");
+  SOMETIMES(phase == FallbackPhase::kOff && group.phase == FallbackPhase::kDraining,
+            "fallback.drained");
+  group.phase = phase;
+  group.is_manual &= phase == FallbackPhase::kActive;
+}
+
+bool Fallback::ShouldBeActive(const ReplicaContext& context, const Raft& raft,
+                              const Group& group) const {
+  if (group.leaderless_since == kNever ||
+      WhyNotServed(context.view(), raft) != FallbackObstacle::kNone)
+    return false;
+  if (group.is_manual || group.phase == FallbackPhase::kActive) return true;
+  // However short the timer is, an ordinary election does not start it.
+  const Duration waited = context.step.now.mono - group.leaderless_since;
+  if (waited < admission::RecoveryTime(context.step.options) &&
+      !admission::IsPartitioned(context, raft.group()))
+    return false;
+  const std::uint64_t after_ms = raft.late().fallback.after_ms;
+  return group.overlay.keys() > 0 ||
+         (after_ms != 0 && std::cmp_greater_equal(waited.ns / Milliseconds(1).ns, after_ms));
+}
+
+// ---- the overlay -----------------------------------------------------------------------------------------------
+
+void Fallback::FollowLog(ReplicaContext& context, const Raft& raft, Group& group) {
+  const LateLogId id = FallbackLogOf(context.view(), raft);
+  const LateLog* const own = context.late.Find(id);
+  if (id != group.log) {
+    group.log = id;
+    group.overlay = {};
+    group.reader = {};
+  }
+  if (own == nullptr) return;
+  group.overlay.DropTo(own->decided.seq);
+  if (own->is_checked && !raft.replays() && group.overlay.last() < own->log.durable() &&
+      !group.reader.is_reading())
+    group.reader.Read(context.step, id, own->log, group.overlay.last());
+}
+
+bool Fallback::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
+  const auto found = groups_.find(read.group);
+  if (found == groups_.end() || !found->second.reader.Awaits(read)) return false;
+  Group& group = found->second;
+  const LateLog* const own = context.late.Find(group.log);
+  if (own == nullptr) {
+    group.reader = {};
+  } else if (const auto page = group.reader.OnRead(context.step, own->log, read)) {
+    SOMETIMES(true, "fallback.overlay_rebuilt");
+    OriginSeq seq(page->end.seq.value() - page->entries.size());
+    for (const OriginEntry& entry : page->entries) {
+      seq = Next(seq);
+      if (seq > group.overlay.last()) group.overlay.Add(seq, entry.payload);
+    }
+    group.overlay.SkipTo(page->end.seq);
+  }
+  Update(context, read.group);
+  return true;
+}
+
+// ---- requests --------------------------------------------------------------------------------------------------
+
+// A leader that has appeared since the service admitted the request is no obstacle: later requests wait for this write too.
+Reply Fallback::Serve(ReplicaContext& context, const ClientRequest& request, const Payload& stored,
+                      Index applied) {
+  const StepContext& step = context.step;
+  const auto refuse = [&](Refusal refusal) {
+    return Reply{request.id, {}, {OutcomeKind::kNotApplied, refusal, {}, {}}};
+  };
+  const Raft& raft = context.groups.at(request.group);
+  if (applied != raft.applied() || WhyNotServed(context.view(), raft) != FallbackObstacle::kNone)
+    return refuse(Refusal::kBehind);
+  Group& group = groups_.at(request.group);
+  if (!Shows(context, group, request.token)) return refuse(Refusal::kBehind);
+  const bool writes = request.kind == RequestKind::kFallbackWrite;
+  // The reply would wait for the disk without a deadline.
+  if (step.disk_stalled && (writes || group.last_write > context.durable))
+    return refuse(Refusal::kBusy);
+  const TxnBatch batch = FallbackBatchOf(request.payload);
+  // Before the clock is verified, the overlay's expiry times come from an estimate, which must hide no stored key.
+  const FallbackTime time{step.clock.ReadTimeAt(step.now.mono),
+                          MillisOf(step.clock.DateAt(step.now))};
+  Outcome outcome{OutcomeKind::kDone, Refusal::kNone, applied, {}};
+  if (writes) {
+    if (step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
+      return refuse(Refusal::kNoSpace);
+    const std::optional<FallbackOverlay::Evaluated> write =
+        group.overlay.Write(batch, stored, time, FallbackBase(group.log.era, applied));
+    if (!write) return refuse(Refusal::kTooBig);
+    if (bytes() + write->bytes > step.options.max_fallback_bytes)
+      return refuse(Refusal::kFallbackFull);
+    Append(context, group, write->writes);
+    outcome.result = write->reply;
+    outcome.unverified = !step.clock.verified();
+  } else {
+    outcome.result = group.overlay.Read(batch, stored, time, step.options.kv);
+  }
+  Token token{group.log.era, {}};
+  token.seen.Raise(kLogOrigin, OriginSeq(applied.value()));
+  if (group.overlay.keys() > 0) token.seen.Raise(group.log.origin, group.overlay.last());
+  outcome.token = Payload(Encode(token));
+  outcome.by_fallback = true;
+  return {request.id, group.last_write, std::move(outcome)};
+}
+
+// Without a leader, what the node lacks of a token will not come.
+bool Fallback::Shows(const ReplicaContext& context, const Group& group, const Payload& token) {
+  const Raft& raft = context.groups.at(group.log.group);
+  Token wanted;
+  if (!Decode(token.bytes(), wanted) || wanted.era > group.log.era ||
+      wanted.seen.Of(kLogOrigin).value() > raft.applied().value())
+    return false;
+  Token stored{wanted.era, {}};
+  for (const OriginAt& at : wanted.seen.origins()) {
+    if (wanted.era != group.log.era || at.origin != group.log.origin ||
+        at.seq > group.overlay.last())
+      stored.seen.Raise(at.origin, at.seq);
+  }
+  return !LacksLateWrites(raft, context.catalogue, stored);
+}
+
+void Fallback::Append(ReplicaContext& context, Group& group, const Payload& writes) {
+  SOMETIMES(true, "fallback.written");
+  Stamp stamp = FirstStampOf(context.step.clock.DateAt(context.step.now));
+  const LateLog* const own = context.late.Find(group.log);
+  stamp = std::max(stamp, Next(own == nullptr ? Stamp() : own->log.last().stamp));
+  group.last_write = context.late.Append(context, group.log, {{stamp, writes}});
+  group.overlay.Add(context.late.Find(group.log)->log.last().seq, writes);
+  context.groups.Touch(group.log.group);
+}
+
+FallbackStatus Fallback::StatusOf(GroupId group) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return {};
+  const Group& one = found->second;
+  return {one.phase, one.is_manual, one.overlay.keys(), one.overlay.bytes()};
+}
+
+std::size_t Fallback::bytes() const {
+  std::size_t total = 0;
+  for (const auto& [id, group] : groups_) total += group.overlay.bytes();
+  return total;
+}
+
+}  // namespace quorate

@@ -1,0 +1,47 @@
+#include "engine/service/fallback_gate.h"
+
+namespace quorate::service {
+namespace {
+
+bool MayUseFallback(const Execute& execute) {
+  return (execute.consistency == Consistency::kDefault ||
+          execute.consistency == Consistency::kLocal) &&
+         execute.max_lag == Duration() && execute.copies == kOneCopy && !execute.request_id &&
+         SuitsFallback(*execute.txn);
+}
+
+}  // namespace
+
+bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token) {
+  const Raft* const raft = token.empty() ? nullptr : replica.group(group);
+  Token decoded;
+  return raft != nullptr && raft->late().is_open() && Decode(token.bytes(), decoded) &&
+         LacksLateWrites(*raft, replica.catalogue(), decoded);
+}
+
+KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Execute* execute,
+                      const Payload& seen) {
+  const Replica& replica = context.replica();
+  switch (scope.required_mode ? FallbackPhase::kOff
+                              : replica.fallback().StatusOf(scope.group).phase) {
+    case FallbackPhase::kActive:
+      if (execute != nullptr && MayUseFallback(*execute)) return {KeyPath::Kind::kFallback};
+      return {KeyPath::Kind::kRefused, Refusal::kNeedsQuorum};
+    case FallbackPhase::kDraining:
+      SOMETIMES(true, "fallback.waited_for_drain");
+      return {KeyPath::Kind::kWait, Refusal::kLatePending};
+    case FallbackPhase::kBlocked:
+      return {KeyPath::Kind::kRefused, Refusal::kNoLeader};
+    case FallbackPhase::kOff:
+      break;
+  }
+  // An eventual era only lists late writes, so there is nothing to wait for.
+  if (!NamesLateWrites(replica, scope.group, seen) ||
+      replica.group(scope.group)->mode().mode != Mode::kStrong)
+    return {};
+  const bool has_quorum = replica.fallback().StatusOf(scope.group).phase != FallbackPhase::kActive;
+  return has_quorum ? KeyPath{KeyPath::Kind::kWait, Refusal::kLatePending}
+                    : KeyPath{KeyPath::Kind::kRefused, Refusal::kNoLeader};
+}
+
+}  // namespace quorate::service
