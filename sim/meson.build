@@ -124,6 +124,7 @@ sim_batches = {
     'explore/sightings.cc',
     'scenario/ablation.cc',
     'scenario/aim.cc',
+    'scenario/aim_fallback.cc',
     'scenario/aim_generator.cc',
     'scenario/aim_recipes.cc',
     'scenario/aim_settings.cc',

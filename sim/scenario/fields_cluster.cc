@@ -111,6 +111,8 @@ void AddOptions(std::vector<Field>& fields) {
       "is 1000 or more, otherwise log_keep.");
   AddOption(fields, "log_budget_bytes", Unit::kBytes, &Options::log_budget_bytes, 1,
             "Size of all logs of a node together.");
+  AddOption(fields, "max_fallback_bytes", Unit::kBytes, &Options::max_fallback_bytes, 0,
+            "Memory for a node's undecided fallback writes.");
   AddOption(fields, "log_cache_budget_bytes", Unit::kBytes, &Options::log_cache_budget_bytes, 0,
             "Size of the durable entries that a node keeps in memory, for all groups together.");
   Add(fields, "cluster.options.rebalance_every",
