@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/late_writes.h"
+#include "sim/history/reference_model.h"
 
 namespace quorate::sim {
 namespace {
@@ -61,7 +63,8 @@ ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial
       serial_(serial),
       eras_(eras),
       cluster_(std::move(cluster)),
-      ledger_(verdicts, serial, eras),
+      ledger_(verdicts, serial, eras,
+              cluster_.late == nullptr ? nullptr : &cluster_.late->fallback()),
       results_(verdicts, serial, eras, ledger_, cluster_.kv),
       procedures_(verdicts, cluster_.request_timeout, cluster_.election_timeout) {}
 
@@ -73,6 +76,7 @@ void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitt
   });
   const Txn txn = DecodedTxn(submitted.request.txn);
   submitted.committed = serial_.committed(submitted.group);
+  submitted.event = verdicts_.event();
   bool is_retry = false;
   if (const std::optional<service::WriteId>& id = submitted.id) {
     const auto [first, is_new] = first_attempts_.try_emplace(
@@ -140,7 +144,9 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
       ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
   }
   if (!result.is_done() || shape.operations == 0) return;
-  const std::optional<SerialPoint> point = results_.Locate(submitted, result);
+  const std::optional<SerialPoint> point = result.outcome.by_fallback
+                                               ? LocateFallback(submitted, result)
+                                               : results_.Locate(submitted, result);
   if (!point) return;
   const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure());
   Finished later{std::move(submitted), *point, writes, std::nullopt};
@@ -149,9 +155,47 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
     later.keys.emplace(shape.history_keys->begin(), shape.history_keys->end());
   // An attempt may get the result of an earlier one on another connection.
   if (later.submitted.id) return;
+  if (cluster_.late != nullptr && cluster_.late->is_used())
+    CheckLateWrites(connection, later, result);
   for (const Finished& earlier : connection.finished) CheckOrder(earlier, later);
   if (connection.finished.size() == kRemembered) connection.finished.pop_front();
   connection.finished.push_back(std::move(later));
+}
+
+// ---- late writes ---------------------------------------------------------------------------------------
+
+std::optional<SerialPoint> ConnectionCheck::LocateFallback(const SubmittedRequest& submitted,
+                                                           const service::Result& result) {
+  const ReferenceModel* const model = serial_.model(submitted.group);
+  if (model == nullptr || cluster_.late == nullptr) return std::nullopt;
+  const Txn txn = DecodedTxn(submitted.request.txn);
+  const OriginAt dot = cluster_.late->fallback().OnResult(submitted, result, *model);
+  // So it must not be in the Raft log as well.
+  if (ShapeOf(txn).writes) ledger_.OnSettled(submitted.group, txn, {WriteFate::Kind::kEventual});
+  if (std::get<TxnResult>(result.body).status != ReplyStatus::kOk) return std::nullopt;
+  const Index index = result.outcome.serial;
+  const SerialPoint point{
+      .era = model->StrongEraAt(index), .by_fallback = true, .index = index, .dot = dot};
+  const Token seen = submitted.at_least.value_or(Token());
+  verdicts_.Expect(Check::kResultInRealTime,
+                   seen.era <= point.era && seen.seen.Of(OriginId()).value() <= index.value(), [&] {
+                     return absl::StrCat(Render(submitted), " -> ", Render(result),
+                                         ": it misses entries that it had to see");
+                   });
+  return point;
+}
+
+void ConnectionCheck::CheckLateWrites(const Connection& connection, const Finished& later,
+                                      const service::Result& result) const {
+  const SubmittedRequest& submitted = later.submitted;
+  cluster_.late->CheckOwnWrites(submitted, result);
+  if (submitted.at_least) cluster_.late->CheckToken(submitted, result, *submitted.at_least);
+  for (const Finished& earlier : connection.finished) {
+    if (earlier.writes && earlier.point.dot != OriginAt{} &&
+        earlier.submitted.group == submitted.group && earlier.Overlaps(later))
+      cluster_.late->CheckToken(submitted, result,
+                                {earlier.point.era, WithSeq({}, earlier.point.dot)});
+  }
 }
 
 // ---- watches -------------------------------------------------------------------------------------------
@@ -219,10 +263,14 @@ void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const serv
     expect(submitted.is_below_version3 && shape.has_unnamed_keys, ", but it is well-formed");
 }
 
+bool ConnectionCheck::Finished::Overlaps(const Finished& other) const {
+  if (!keys || !other.keys) return true;
+  const std::set<std::string>& others = *other.keys;
+  return std::ranges::any_of(*keys, [&](const std::string& key) { return others.contains(key); });
+}
+
 void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later) {
-  const auto is_shared = [&later](const std::string& key) { return later.keys->contains(key); };
-  const bool overlap = !earlier.keys || !later.keys ||
-                       std::any_of(earlier.keys->begin(), earlier.keys->end(), is_shared);
+  const bool overlap = earlier.Overlaps(later);
   const bool both_read = !earlier.writes && !later.writes;
   if (earlier.submitted.group != later.submitted.group || (!both_read && !overlap)) return;
   const SerialPoint& a = earlier.point;
@@ -237,6 +285,11 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
   bool is_in_order = a.position <= b.last_position;
   if (a.era != b.era) {
     is_in_order = a.era < b.era;
+  } else if (a.by_fallback || b.by_fallback) {
+    // `CheckLateWrites` covers what follows a fallback write.
+    const bool saw_later_write =
+        a.by_fallback && b.by_fallback && later.writes && !earlier.writes && a.dot >= b.dot;
+    is_in_order = a.index <= b.index && !saw_later_write;
   } else if (a.is_eventual && b.dot == OriginAt{}) {
     const VersionVector owed = a.dot != OriginAt{} ? WithSeq({}, a.dot) : a.seen;
     is_in_order = b.seen.Covers(eras_.BeforeForks({later.submitted.group, a.era}, owed));
@@ -260,10 +313,19 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
 }
 
 bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& write) const {
+  const ReferenceModel* const model = serial_.model(group);
+  const auto holds_verdict = [&] {
+    const std::optional<Index> at =
+        model == nullptr ? std::nullopt : model->late().DecidedAt(write.era, write.dot);
+    return at && cluster_.holds(node, group, *at);
+  };
+  if (write.by_fallback) return holds_verdict();
   if (!write.is_eventual) return cluster_.holds(node, group, write.index);
   const EraId era{group, write.era};
   if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, eras_.OnNewerBranch(era, write.dot)))
     return true;
+  if (std::ranges::count(eras_.OutsideCut(era), write.dot, &Eras::Owed::dot) > 0)
+    return holds_verdict();
   const std::optional<Index> end = eras_.EndOf(era);
   return end && cluster_.holds(node, group, *end);
 }

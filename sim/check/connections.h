@@ -22,6 +22,8 @@
 
 namespace quorate::sim {
 
+class LateWriteCheck;
+
 class ConnectionCheck {
  public:
   // How many earlier results of its connection a result is compared with.
@@ -35,6 +37,7 @@ class ConnectionCheck {
     std::function<bool(NodeId, GroupId, Index)> holds = {};
     Duration request_timeout = {};
     Duration election_timeout = {};  // the longest
+    LateWriteCheck* late = nullptr;
   };
   ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
                   Cluster cluster);
@@ -61,6 +64,7 @@ class ConnectionCheck {
     SerialPoint point;
     bool writes = false;
     std::optional<std::set<std::string>> keys;  // nullopt: all
+    bool Overlaps(const Finished& other) const;
   };
   struct Connection {
     std::deque<SubmittedRequest> pending;
@@ -76,6 +80,10 @@ class ConnectionCheck {
   void UseWatches(Connection& connection, SubmittedRequest& submitted,
                   const service::Result& result);
   void CheckRefusal(const SubmittedRequest& submitted, const service::Result& result, MonoTime now);
+  std::optional<SerialPoint> LocateFallback(const SubmittedRequest& submitted,
+                                            const service::Result& result);
+  void CheckLateWrites(const Connection& connection, const Finished& later,
+                       const service::Result& result) const;
   void CheckOrder(const Finished& earlier, const Finished& later);
   void CheckWait(const Connection& connection, const SubmittedRequest& wait,
                  const service::Result& result);

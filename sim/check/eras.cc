@@ -343,6 +343,42 @@ void Eras::CheckHandover(EraId era) {
   }
 }
 
+// ---- absentees ---------------------------------------------------------------------------------------------
+
+bool Eras::IsAbsent(NodeId node, EraId era) const {
+  const auto group = groups_.find(era);
+  return group != groups_.end() && Contains(group->second.latest_mode.absent, node);
+}
+
+std::vector<Eras::Owed> Eras::OutsideCut(EraId era) const {
+  std::vector<Owed> entries;
+  if (!IsTracked(era) || !groups_.at(era).ended) return entries;
+  const Group& group = groups_.at(era);
+  for (const Acked& acked : group.acked) {
+    if (group.branches.Keeps(era.era, group.cut, acked.dot, group.logs)) continue;
+    const Made& made = group.logs.at(acked.dot.origin).at(acked.dot.seq.value() - 1);
+    if (made.payload.empty()) continue;
+    Owed& owed = entries.emplace_back(Owed{{Branches::OriginOf(acked.dot.origin), acked.dot.seq},
+                                           {made.stamp, made.payload},
+                                           group.makers.at(acked.dot.origin),
+                                           {}});
+    for (const NodeId node : group.latest_mode.absent) {
+      if (IsOnDiskOf(node, era, acked.dot)) owed.holders.push_back(node);
+    }
+  }
+  return entries;
+}
+
+bool Eras::WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const {
+  if (!IsTracked(era)) return IsKnown(era);
+  return std::ranges::any_of(groups_.at(era).logs, [&](const auto& log) {
+    if (Branches::OriginOf(log.first) != dot.origin || dot.seq.value() > log.second.size())
+      return false;
+    const Made& made = log.second[dot.seq.value() - 1];
+    return made.stamp == entry.stamp && made.payload == entry.payload;
+  });
+}
+
 // ---- the end -----------------------------------------------------------------------------------------------
 
 std::size_t Eras::Wiped() const {

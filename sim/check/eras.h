@@ -7,7 +7,7 @@
 // A log may go on behind entries that it never had, once the namespace's log has released them: its node lacks them until its map is
 //   one that stands for them, and says nothing of that origin meanwhile.
 // When an era ends, all that was acknowledged or said to be held in it is in its cut: that is the state that the next one
-//   begins with.
+//   begins with. Only what the absentees of its switch hold may be missing (late_writes.h), and never a quorum write.
 // Reported ids: SW-3 (fences.h) · SW-7 an acknowledged write is an entry, on as many disks as it was to be, and stays on one · I-81 one that
 //   was certainly not applied never is one · SW-9 what a
 //   node has said it holds it holds, over restarts too · SW-16 what is shown is the merge of exactly what the vector
@@ -155,6 +155,22 @@ class Eras {
   // The run is over.
   void OnEnd();
 
+  // ---- for the checker of late writes
+  struct Owed {
+    OriginAt dot;  // as it is logged
+    OriginEntry entry;
+    NodeId maker;
+    NodeSet holders;
+  };
+  // The acknowledged entries that the era has ended without, and the absentees that hold them.
+  std::vector<Owed> OutsideCut(EraId era) const;
+  bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
+  // Whether the era's latest switch leaves the node out.
+  bool IsAbsent(NodeId node, EraId era) const;
+  // The origin logs of this strong era are not checked here.
+  void OnFallbackAllowed(EraId era) { with_fallback_.insert(era); }
+  bool HasFallback(EraId era) const { return with_fallback_.contains(era); }
+
   // ---- for the checkers of connections
   struct Write {  // of a key
     OriginAt dot;
@@ -208,6 +224,7 @@ class Eras {
   struct Acked {
     OriginAt dot;
     std::size_t copies;
+    bool needs_quorum = false;
   };
   // A plain put as a node was asked for it: key and value. One that it was asked for once tells whose entry is whose.
   using Asking = std::tuple<NodeId, std::string, std::string>;
@@ -347,6 +364,7 @@ class Eras {
   std::set<GroupId> ever_spoiled_;
   std::set<GroupId> ever_lacked_;
   std::set<GroupId> passed_on_;
+  std::set<EraId> with_fallback_;
 };
 
 }  // namespace quorate::sim

@@ -117,7 +117,11 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   CheckWrite(group, id, asked, *reply, seen.seen);
   const std::optional<OriginAt> dot = AckedBy(group, id, seen.seen);
   if (!dot) return;
-  if (group.ended) {  // it waited for others, and was told once it stood in the cut
+  const bool needs_quorum =
+      asked.request.copies == kQuorumOfCopies || asked.request.copies == kAllCopies;
+  if (group.ended &&
+      (needs_quorum ||
+       !IsAbsent(id, era))) {  // it waited for others, and was told once it stood in the cut
     const bool is_lost = StandsOnlyWithLost(era, *dot);
     verdicts_.Expect(Check::kFate,
                      is_lost || group.branches.Keeps(era.era, group.cut,
@@ -129,7 +133,7 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
     return;
   }
   const OriginAt resolved = group.branches.OnNewer(*dot);
-  group.acked.push_back({resolved, HoldersOf(era, resolved)});
+  group.acked.push_back({resolved, HoldersOf(era, resolved), needs_quorum});
   if (MajorityHoldsNow(era, *dot)) group.acked_by_majority.Raise(dot->origin, dot->seq);
 }
 
@@ -161,7 +165,9 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   const bool enough = copies == kQuorumOfCopies ? MajorityHolds(number, dot)
                       : copies == kAllCopies    ? AllHold(number, dot)
                                                 : VotersHold(number, dot, copies.value());
-  verdicts_.Expect(Check::kFate, group.ended || enough, [&] {
+  const bool is_late =
+      IsAbsent(id, number) && !group.branches.Keeps(number.era, group.cut, dot, group.logs);
+  verdicts_.Expect(Check::kFate, (group.ended && !is_late) || enough, [&] {
     return absl::StrCat(where(), "acknowledges ", Show(dot), " on ", holders,
                         " disks; the client requested ", copies.value());
   });

@@ -62,6 +62,11 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
 }
 
 void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
+  const auto is_of_fallback = [this](const auto& one) {
+    if constexpr (requires { one.era; }) return this->HasFallback({one.group, one.era});
+    return false;
+  };
+  if (!with_fallback_.empty() && std::visit(is_of_fallback, record)) return;
   if (const auto* reset = std::get_if<ResetLog>(&record)) {
     if (reset->start.mode.mode != Mode::kEventual || reset->start.entry != EntryId{}) return;
     Group& group = groups_[{reset->group, reset->start.mode.era}];
@@ -204,7 +209,9 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
   if (found == groups_.end()) return merged;
   Group& group = found->second;
   group.ended = at;
-  const NodeSet members = group.members.empty() ? NodeSet() : group.members.back().Members();
+  const NodeSet& absent = group.latest_mode.absent;
+  NodeSet members = group.members.empty() ? NodeSet() : group.members.back().Members();
+  for (const NodeId node : absent) Remove(members, node);
   const VersionVector cut =
       members.empty() ? logged_cut : group.branches.Resolve(members.front(), logged_cut);
   group.cut = cut;
@@ -219,14 +226,25 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
     ReachMark("fork.era_ended");
     expect(Check::kOneBranch, AreOnOneBranch(era, members), "a common branch of its forked logs");
   }
+  if (!absent.empty()) {
+    expect(Check::kCut,
+           IsMajorityOfSome(std::span(group.members).last(1),
+                            [&](NodeId voter) { return Contains(members, voter); }),
+           "a majority of its voters");
+  }
+  const auto is_late = [&](const Acked& acked) {
+    return !acked.needs_quorum && std::ranges::any_of(absent, [&](NodeId node) {
+      return HoldsOrLost(node, era, acked.dot);
+    });
+  };
   for (const Acked& acked : group.acked)
     expect(Check::kFate,
            group.branches.Keeps(era.era, cut, acked.dot, group.logs) ||
-               StandsOnlyWithLost(era, acked.dot),
+               StandsOnlyWithLost(era, acked.dot) || is_late(acked),
            Show(acked.dot) + ", which was acknowledged");
   for (const auto& [node, one] : nodes_) {
     const auto promised = one.promised.find(era);
-    if (promised == one.promised.end() || one.lost) continue;
+    if (promised == one.promised.end() || one.lost || Contains(absent, node)) continue;
     expect(Check::kCut, cut.Covers(StillThere(era, promised->second)),
            absl::StrCat("all that n", node.value(),
                         " had reported holding: ", Render(promised->second)));
@@ -241,6 +259,7 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
     if (latest == nullptr) continue;
     const bool is_of_era = latest->dot != OriginAt{};
     if (is_of_era) merged.written.insert(key);
+    if (latest->refreshed != Version{}) merged.refreshed[key] = latest->refreshed;
     if (is_of_era || latest->value)
       merged.rows.push_back({key, latest->version, latest->value, latest->expiry_ms});
   }
@@ -357,7 +376,8 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
   const bool good = DecodeWrites(entry.payload.bytes(), writes);
   verdicts_.Expect(Check::kOneDot, good, [&] { return Show(dot) + " cannot be read"; });
   const Version version{era, entry.stamp.value(), Branches::OriginOf(dot.origin).value()};
-  verdicts_.Expect(Check::kFate, is_lost || !group.ended,
+  const bool is_absent = Contains(group.latest_mode.absent, group.makers.at(dot.origin));
+  verdicts_.Expect(Check::kFate, is_lost || is_absent || !group.ended,
                    [&] { return Show(dot) + " is created in an era that has ended"; });
   for (const EventualWrite& write : writes) {
     std::optional<std::string> value;
@@ -445,7 +465,9 @@ void Eras::OnCrash(NodeId id, PersistSeq surviving) {
   node.pending.clear();
   node.asked.clear();
   for (auto& [number, group] : groups_) {
-    if (group.dropped || group.ended) continue;
+    // An absentee writes on until it learns of the end, and later drops its logs.
+    const bool may_write = !group.ended || (IsAbsent(id, number) && !node.written[number].empty());
+    if (group.dropped || !may_write) continue;
     const auto found = node.durable.find(number);
     const VersionVector held = found == node.durable.end() ? VersionVector() : found->second;
     for (const auto& [origin, maker] : group.makers) {
@@ -484,8 +506,11 @@ void Eras::OnStateAsked(NodeId id, GroupId group) {
   const EraId* const era = Latest(group);
   const bool is_forked =
       era != nullptr && !AreOnOneBranch(*era, groups_.at(*era).members.back().Members());
-  const bool due =
-      ever_spoiled_.contains(group) || ever_lacked_.contains(group) || HasLostMap(id) || is_forked;
+  const bool was_absent = std::ranges::any_of(groups_, [&](const auto& one) {
+    return one.first.group == group && IsAbsent(id, one.first);
+  });
+  const bool due = was_absent || ever_spoiled_.contains(group) || ever_lacked_.contains(group) ||
+                   HasLostMap(id) || is_forked;
   verdicts_.Expect(Check::kMergeOfVector, due, [&] {
     return absl::StrCat(
         "n", id.value(), " g", group.value(),

@@ -17,14 +17,14 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
   }
   if (mode.phase != Phase::kFenced && mode.phase != Phase::kDraining) return;
   Attempt& attempt =
-      era.attempts.try_emplace(mode.fence, Attempt{mode.epoch, {}, {}}).first->second;
+      era.attempts.try_emplace(mode.fence, Attempt{mode.epoch, {}, {}, mode.absent}).first->second;
   if (mode.phase != Phase::kDraining || attempt.cut) return;
   attempt.cut = mode.cut;
   std::size_t bound = 0;
   for (const auto& one : era.words) {
     const NodeId member = one.first;
     const Word& word = one.second;
-    if (word.fence != mode.fence) continue;
+    if (word.fence != mode.fence || Contains(mode.absent, member)) continue;
     ++bound;
     verdicts_.Expect(Check::kFence, mode.cut.Covers(word.held), [&] {
       return absl::StrCat("g", number.value(), ": the cut after the fence at ", mode.fence.value(),
@@ -32,7 +32,7 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
                           Render(word.held));
     });
   }
-  verdicts_.Expect(Check::kFence, bound >= era.needed, [&] {
+  verdicts_.Expect(Check::kFence, bound + mode.absent.size() >= era.needed, [&] {
     return absl::StrCat("g", number.value(), ": a cut is made when ", bound, " of ", era.members,
                         " members have reported the fence at ", mode.fence.value());
   });
@@ -45,7 +45,7 @@ void Fences::OnSaid(NodeId node, GroupId number, std::uint32_t of, const EraHave
   if (word.fence == Index()) return;
   if (said.still && said.fence == word.fence) word.still = said.have;
   const auto attempt = era.attempts.find(word.fence);
-  if (attempt == era.attempts.end()) return;
+  if (attempt == era.attempts.end() || Contains(attempt->second.absent, node)) return;
   VersionVector may = word.held;
   may.Join(era.states);
   may.Join(attempt->second.told);
@@ -68,14 +68,16 @@ void Fences::OnEnded(GroupId number, std::uint32_t of, const VersionVector& cut)
   // Nobody has applied a fence: whether the log may end an era so is the model's to say.
   if (era.attempts.empty()) return;
   const Index fence = era.attempts.rbegin()->first;
+  const NodeSet& absent = era.attempts.rbegin()->second.absent;
   const auto still = std::count_if(era.words.begin(), era.words.end(), [&](const auto& one) {
-    return one.second.fence == fence && one.second.still == cut;
+    return one.second.fence == fence && one.second.still == cut && !Contains(absent, one.first);
   });
-  verdicts_.Expect(Check::kFence, static_cast<std::size_t>(still) >= era.needed, [&] {
-    return absl::StrCat("g", number.value(), ": an era ends with ", Render(cut), " when ", still,
-                        " of ", era.members, " members have reported merging exactly that since ",
-                        fence.value());
-  });
+  verdicts_.Expect(
+      Check::kFence, static_cast<std::size_t>(still) + absent.size() >= era.needed, [&] {
+        return absl::StrCat("g", number.value(), ": an era ends with ", Render(cut), " when ",
+                            still, " of ", era.members,
+                            " members have reported merging exactly that since ", fence.value());
+      });
 }
 
 }  // namespace quorate::sim

@@ -43,6 +43,7 @@ class Fences {
     std::uint32_t epoch = 0;
     std::optional<VersionVector> cut;
     VersionVector told;  // to be held, by who is bound
+    NodeSet absent;      // they are not bound, and their reports do not count
   };
   struct Switches {  // of one era
     std::map<NodeId, Word> words;

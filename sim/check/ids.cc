@@ -192,6 +192,24 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kConflictIsListed, "CONFLICT-2",
      "once the replicas have converged, each eventual write has won, was overwritten by a write "
      "that saw it, or is recorded as a conflict"},
+    {Check::kLateDecidedOnce, "LATE-1",
+     "a late entry is one that its origin wrote durably, and is decided once"},
+    {Check::kLateVerdict, "LATE-2",
+     "a late write is applied unless a write or delete of its key outranks it, and is "
+     "otherwise listed with its value; so is what it displaces unseen"},
+    {Check::kLateIsKept, "LATE-3",
+     "a node keeps an acknowledged late write, and its debt, until the write is decided"},
+    {Check::kLateIsSeen, "LATE-4",
+     "a request waits for the late writes that its client has seen, and an unpinned one for "
+     "its node's fallback writes"},
+    {Check::kFallbackScope, "FALLBACK-1",
+     "fallback serves only where it is allowed, and only key reads, plain puts and deletes of "
+     "unpinned connections"},
+    {Check::kFallbackResult, "FALLBACK-2",
+     "fallback shows the applied state under the node's undecided writes, and only durable "
+     "ones"},
+    {Check::kFallbackBase, "FALLBACK-3",
+     "the base of a fallback write is the index as of which its node showed that key"},
     {Check::kOneDot, "SW-20",
      "a sequence number of an origin identifies one entry, created by one node; an origin's "
      "timestamps increase, and its writes see its earlier writes"},

@@ -5,6 +5,7 @@
 #include "sim/check/era_rows.h"
 #include "sim/check/expiry.h"
 #include "sim/check/invariants/checkers.h"
+#include "sim/check/late_writes.h"
 #include "sim/check/timestamp_lag.h"
 #include "sim/check/upgrade.h"
 
@@ -15,6 +16,7 @@ struct Invariants::Parts : Checkers {
       : Checkers(verdicts, options),
         era_rows(verdicts, eras),
         conflicts(verdicts, eras),
+        late_writes(verdicts, eras),
         expiry(verdicts, options.era.clock.bound),
         timestamp_lag(verdicts, options.era.clock.bound),
         upgrade(verdicts) {}
@@ -23,6 +25,7 @@ struct Invariants::Parts : Checkers {
 
   EraRowsCheck era_rows;
   ConflictCheck conflicts;
+  LateWriteCheck late_writes;
   ExpiryCheck expiry;
   TimestampLagCheck timestamp_lag;
   UpgradeCheck upgrade;
@@ -92,19 +95,33 @@ void Invariants::OnStep(NodeId id, const Replica& replica, const Input* input,
 void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, const NodeView& whole,
                              const Input* input, const Effects& effects) {
   parts_->OnStep({parts_->At(id), touched, whole, input}, effects);
+  if (!parts_->late_writes.is_used()) return;
+  for (const Effect& effect : effects) {
+    const auto* const persist = std::get_if<Persist>(&effect);
+    if (persist == nullptr) continue;
+    for (const LogRecord& record : persist->records)
+      parts_->late_writes.OnRecord(id, persist->seq, record,
+                                   [&](GroupId group) { return map_durable(id, group); });
+  }
 }
 
 void Invariants::OnCrash(NodeId id, PersistSeq surviving) {
   parts_->OnCrash(parts_->At(id), surviving);
+  parts_->late_writes.fallback().OnCrash(id, surviving);
 }
 
 void Invariants::OnWiped(NodeId id) {
   parts_->At(id).wiped = true;
   parts_->eras.OnWiped(id);
+  parts_->late_writes.OnWiped(id);
   parts_->standings.OnWiped(id);
 }
 
-void Invariants::OnDurable(NodeId id, PersistSeq upto) { parts_->OnDurable(parts_->At(id), upto); }
+void Invariants::OnDurable(NodeId id, PersistSeq upto) {
+  parts_->OnDurable(parts_->At(id), upto);
+  parts_->late_writes.fallback().OnDurable(id, upto);
+}
+
 void Invariants::OnDiskFailed(NodeId id) { parts_->promises.OnDiskFailed(id); }
 
 void Invariants::OnMapDurable(NodeId id, GroupId group, Generation generation, Index applied) {
@@ -116,6 +133,7 @@ void Invariants::OnStateDurable(NodeId id, GroupId group, Generation generation,
 }
 
 void Invariants::OnLogRead(NodeId node, PortRequest id, bool damaged, bool ok) {
+  if (damaged) parts_->late_writes.OnLogDamaged(node);
   parts_->damage.OnLogRead(parts_->At(node), id, damaged, ok);
 }
 
@@ -165,6 +183,7 @@ bool Invariants::has_any_diverged() const { return !parts_->snapshots.diverged()
 Eras& Invariants::eras() { return parts_->eras; }
 EraRowsCheck& Invariants::era_rows() { return parts_->era_rows; }
 ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
+LateWriteCheck& Invariants::late_writes() { return parts_->late_writes; }
 Dates& Invariants::dates() { return parts_->dates; }
 ExpiryCheck& Invariants::expiry() { return parts_->expiry; }
 UpgradeCheck& Invariants::upgrade() { return parts_->upgrade; }

@@ -27,6 +27,7 @@ class Dates;
 class EraRowsCheck;
 class Eras;
 class ExpiryCheck;
+class LateWriteCheck;
 class UpgradeCheck;
 class Verdicts;
 struct GroupView;
@@ -94,6 +95,7 @@ class Invariants {
   Eras& eras();
   EraRowsCheck& era_rows();
   ConflictCheck& conflicts();
+  LateWriteCheck& late_writes();
   Dates& dates();
   ExpiryCheck& expiry();
   UpgradeCheck& upgrade();

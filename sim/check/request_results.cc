@@ -459,6 +459,7 @@ std::string Render(const service::Result& result) {
     absl::StrAppend(&text, " ", Render(*txn));
   if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
     absl::StrAppend(&text, " replicas=", replicas->count);
+  if (outcome.by_fallback) text += " by fallback";
   if (outcome.serial != Index()) absl::StrAppend(&text, " @", outcome.serial.value());
   Token token;
   if (!outcome.token.empty() && Decode(outcome.token.bytes(), token))

@@ -47,6 +47,7 @@ struct SubmittedRequest {
   bool has_other_attempts = false;
   bool is_clock_verified = false;  // at its node, when it was submitted
   std::uint64_t number = 0;        // from ProcedureCheck
+  std::uint64_t event = 0;         // at which it was submitted
 
   // Whether it may be answered from any state of a strong namespace.
   bool may_be_stale() const;
@@ -56,6 +57,7 @@ struct SubmittedRequest {
 struct SerialPoint {
   std::uint32_t era = 0;
   bool is_eventual = false;
+  bool by_fallback = false;  // then it has only `index` and `dot`
   // Strong: twice the revision, plus 1 unless it created the revision; then its place among writes that share one.
   using Position = std::pair<std::uint64_t, std::size_t>;
   Position position = {};

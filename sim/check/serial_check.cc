@@ -14,6 +14,7 @@
 #include "sim/history/chunk.h"
 #include "sim/history/connection_request.h"
 #include "sim/history/evidence.h"
+#include "sim/history/late_model.h"
 #include "sim/history/old_commands.h"
 #include "sim/history/reference_model.h"
 #include "sim/history/reference_txn.h"
@@ -390,6 +391,14 @@ void SerialChecker::OnApplied(NodeId node, GroupId id, const ApplyResult& result
     state_->verdicts.Count(check);
   }
   if (group.blind) return;
+  if (const std::optional<LateStatus> status = group.model.late().StatusAt(result.index)) {
+    const std::optional<LateReply> reply = DecodeLateReply(result.reply.bytes());
+    state_->verdicts.Expect(Check::kLateVerdict, reply && reply->status == *status, [&] {
+      return absl::StrCat(Who(node, id), "the late entry at ", At(result.index),
+                          " must get the status ", static_cast<int>(*status));
+    });
+    return;
+  }
   const ReferenceModel::Trace& trace = group.model.TraceAt(result.index);
   const bool empty = result.reply.empty() && trace.reply_bytes == Digest{};
   const bool same = empty || result.reply.digest() == trace.reply_bytes;

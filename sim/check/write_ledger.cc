@@ -1,6 +1,7 @@
 #include "sim/check/write_ledger.h"
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/fallback_check.h"
 #include "sim/history/connection_request.h"
 #include "sim/history/old_commands.h"
 #include "sim/history/reference_model.h"
@@ -126,8 +127,10 @@ void WriteLedger::CheckAccount(const Content& content, const Account& account) {
   const Form form = std::get<Form>(content);
   const std::string& name = std::get<2>(content);
   const std::string& value = std::get<3>(content);
-  const std::size_t effects =
+  std::size_t effects =
       form == Form::kValue ? eras_.EntriesThatPut(group, name, value) : account.effects;
+  if (form == Form::kValue && fallback_ != nullptr)
+    effects += fallback_->EntriesThatPut(group, name, value);
   verdicts_.Expect(Check::kAppliedAtMostOnce, effects <= account.permits, [&] {
     std::string what = absl::StrCat("a write of ", RenderBytes(name));
     if (form == Form::kTransaction) what = Render(DecodedTxn(name));

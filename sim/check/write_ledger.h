@@ -2,7 +2,7 @@
 //
 // Model: bookkeeping by content, since equal requests cannot be told apart in a log. A submitted write permits one effect
 //   in each form that it can take: as a logged transaction, as writes to its keys by an older command, and as values in
-//   an eventual era's entries. Its result withdraws the permits that it has not used; an unknown outcome withdraws none.
+//   eventual or fallback entries. Its result withdraws the permits that it has not used; an unknown outcome withdraws none.
 // Reported ids: CONN-3 more effects than permits.
 // Cost: O(log n) a key; the commands that were logged are kept.
 #pragma once
@@ -23,6 +23,8 @@
 #include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
+
+class FallbackCheck;
 
 // A command that a strong era has applied, with the reference model's reply.
 struct LoggedCommand {
@@ -47,8 +49,9 @@ struct WriteFate {
 
 class WriteLedger {
  public:
-  WriteLedger(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras)
-      : verdicts_(verdicts), serial_(serial), eras_(eras) {}
+  WriteLedger(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
+              const FallbackCheck* fallback)
+      : verdicts_(verdicts), serial_(serial), eras_(eras), fallback_(fallback) {}
 
   void OnSubmitted(GroupId group, const Txn& txn);
   void OnRoundRun(const std::shared_ptr<const RoundRun>& run) {
@@ -79,6 +82,7 @@ class WriteLedger {
   Verdicts& verdicts_;
   const SerialChecker& serial_;
   const Eras& eras_;
+  const FallbackCheck* const fallback_;  // may be nullptr
   std::map<Content, Account> accounts_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<const RoundRun>> rounds_;
   std::map<std::pair<GroupId, Index>, LoggedCommand> logged_;

@@ -54,9 +54,9 @@ std::vector<ScriptedOperation> UnpackBatch(const ScriptedOperation& step) {
 }
 
 // Requires: the step manages the cluster or a namespace.
-service::Request ManagementOf(const ScriptedOperation& step, const RunConfig& config, GroupId group,
+service::Request ManagementOf(const ScriptedOperation& step, const Shared& shared, GroupId group,
                               const service::SwitchNamespace& wanted) {
-  const NamespaceConfig& name_space = config.namespaces[step.name_space];
+  const NamespaceConfig& name_space = shared.config.namespaces[step.name_space];
   if (std::holds_alternative<ScriptedCreation>(step.what))
     return service::ChangeCatalogue{CreateNamespace{name_space.name, name_space.mode}};
   if (std::holds_alternative<ScriptedDrop>(step.what))
@@ -65,7 +65,9 @@ service::Request ManagementOf(const ScriptedOperation& step, const RunConfig& co
     return service::ChangeCatalogue{members->change};
   if (const auto* const quota = std::get_if<ScriptedQuota>(&step.what))
     return service::LimitNamespace{group, quota->quota};
-  return wanted;
+  if (const auto* const order = std::get_if<ScriptedLateOrder>(&step.what))
+    return RequestOf(*order, shared, group);
+  return WithOptions(wanted, std::get<ScriptedSwitch>(step.what));
 }
 
 // The retry that follows the operation's latest wait; after the last one that is written, that one again.
@@ -441,7 +443,7 @@ void Client::Begin(const ScriptedOperation& step, std::optional<Mode> mode) {
   if (!operation.call) {
     const Mode other = standing.mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong;
     operation.item.what =
-        ManagementOf(step, shared_.config, group, {group, mode.value_or(other), standing.epoch});
+        ManagementOf(step, shared_, group, {group, mode.value_or(other), standing.epoch});
     operation_ = std::move(operation);
     return;
   }
@@ -477,7 +479,8 @@ void Client::Attempt() {
   const bool is_new = socket_->calls_sent == 0 || shared_.config.namespaces.size() > 1;
   if (const auto seen = seen_.find(item.group);
       data != nullptr && is_new && number_ % 2 == 0 && seen != seen_.end() &&
-      context_.directory.StandingOf(operation.name_space).mode == Mode::kEventual)
+      (context_.directory.StandingOf(operation.name_space).mode == Mode::kEventual ||
+       (!data->id && MayOweLateWrites(shared_, item.group))))
     data->at_least = seen->second;
   if (data != nullptr) MaybeAddSharedToken(item.group, *data);
   operation.attempts.push_back(socket_);
@@ -680,10 +683,12 @@ void Client::FinishManagement(const ClientOperation& operation, const service::R
       ScriptedOperation again;
       again.node = node_;
       again.name_space = operation.name_space;
-      again.what = ScriptedSwitch{};
+      const auto& sent =
+          std::get<service::SwitchNamespace>(std::get<service::Request>(operation.item.what));
+      again.what = ScriptedSwitch{{sent.absent.begin(), sent.absent.end()}, sent.force};
       return Issue(again, operation.wanted_mode);
     }
-    shared_.operations.Add("mode_switched");
+    if (!IsRefusal(reply->status)) shared_.operations.Add("mode_switched");
     return SendAndForget(node_, {group, service::InspectNamespace{group}});
   }
   const auto* const reply = std::get_if<CatalogueReply>(&result.body);

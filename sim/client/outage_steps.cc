@@ -2,6 +2,9 @@
 
 #include <vector>
 
+#include "sim/history/late_model.h"
+#include "sim/history/reference_model.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -70,6 +73,30 @@ void DrawOutageOptions(const ClientContext& context, std::uint32_t client, Group
     if (order->kind == Order::kStartFallback)
       step.node = DrawLeaderless(context, group, step.node, choice);
   }
+}
+
+service::Request RequestOf(const ScriptedLateOrder& order, const Shared& shared, GroupId group) {
+  using enum ScriptedLateOrder::Kind;
+  if (order.kind == kStartFallback) return service::StartFallback{group};
+  if (order.kind != kClear)
+    return service::ChangeFallback{group, order.kind == kAllowFallback, Duration{order.after_ns}};
+  const ReferenceModel* const model = shared.serial.model(group);
+  return service::ClearLateWrites{group, model == nullptr ? 0 : model->late().now().listed};
+}
+
+service::SwitchNamespace WithOptions(service::SwitchNamespace request,
+                                     const ScriptedSwitch& options) {
+  if (request.mode == Mode::kEventual) {
+    request.force = options.force;
+  } else {
+    for (const NodeId node : options.without) Insert(request.absent, node);
+  }
+  return request;
+}
+
+bool MayOweLateWrites(const Shared& shared, GroupId group) {
+  const ReferenceModel* const model = shared.serial.model(group);
+  return model != nullptr && model->late().now().is_open();
 }
 
 }  // namespace quorate::sim

@@ -15,4 +15,11 @@ bool Stays(const ClientContext& context, std::uint32_t client);
 void DrawOutageOptions(const ClientContext& context, std::uint32_t client, GroupId group,
                        ScriptedOperation& step);
 
+service::Request RequestOf(const ScriptedLateOrder& order, const Shared& shared, GroupId group);
+// `request` with those of the options that apply to its mode.
+service::SwitchNamespace WithOptions(service::SwitchNamespace request,
+                                     const ScriptedSwitch& options);
+// Whether a token of an earlier era, or of fallback, can name writes that are not decided.
+bool MayOweLateWrites(const Shared& shared, GroupId group);
+
 }  // namespace quorate::sim

@@ -61,8 +61,9 @@ struct Completion {
   // Of kOk: where it takes its place. A write at the index where it was applied first, a read behind the
   // index of the state it read. 0 = not known (histories that were recorded elsewhere).
   Index serial;
-  NodeId node;            // who answered
-  bool eventual = false;  // by an eventual era: it has no place in the order of the log
+  NodeId node;  // who answered
+  bool eventual =
+      false;  // by an eventual era or by fallback: it has no place in the order of the log
   friend bool operator==(const Completion&, const Completion&) = default;
 };
 

@@ -5,6 +5,7 @@
 
 #include "engine/base/check.h"
 #include "sim/history/evidence.h"
+#include "sim/history/late_model.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -91,6 +92,7 @@ KvReply ReferenceModel::Execute(Index index, const KeyTxn& txn) {
   if (txn.is_put() || txn.form == Form::kBatch) return ExecuteWrites(index, txn.writes);
   KeyWrite write = txn.writes.front();
   if (txn.form == Form::kIncrement) return ExecuteIncrement(index, write.key, txn.by);
+  if (txn.form == Form::kDelete) late_->OnWrite(write.key, {mode_.era, index.value(), 0});
   if (!Current(write.key).value) return Found(ReplyStatus::kNotFound, write.key);
   if (txn.form == Form::kSetExpiry) write.value = Current(write.key).value;
   return ExecuteWrites(index, {write});
@@ -121,6 +123,7 @@ KvReply ReferenceModel::ExecuteWrites(Index index, const std::vector<KeyWrite>& 
   bool changed = false;
   KvReply reply = Refuse(ReplyStatus::kOk);
   for (const KeyWrite& write : writes) {
+    late_->OnWrite(write.key, {mode_.era, index.value(), 0});
     const bool was_there = Current(write.key).value.has_value();
     if (write.value || was_there) {
       Write(index, write.key, write.value, write.value ? write.expiry_ms : 0);
@@ -155,8 +158,10 @@ bool ReferenceModel::StoreWrites(Index index, const ModelTxn& txn) {
     if (row) sizes[key] = row->value.size();
   }
   if (!size_.Admits(sizes)) return false;
+  if (txn.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), 0});
   bool has_changed = false;
   for (const auto& [key, row] : txn.writes) {
+    late_->OnWrite(key, {mode_.era, index.value(), origin_});
     if (!row && !Current(key).value) continue;
     Write(index, key, row ? std::optional(row->value) : std::nullopt, row ? row->expiry_ms : 0);
     has_changed = true;
@@ -223,6 +228,8 @@ KvReply ReferenceModel::AnswerTransactions(std::string_view encoded, Index at) c
 
 ModelTxn ReferenceModel::ExecuteRequest(Index index, const history::Steps& steps,
                                         const TxnRules& rules) {
+  if (std::holds_alternative<history::Configure>(steps.front()) && late_->now().is_open())
+    return AsModelTxn({{history::Status::kLateWrites}});
   const ModelRequest done = history_.Run(steps, rules, history::Signed(revision_));
   if (std::holds_alternative<history::Configure>(steps.front())) AdoptRowsIntoHistory(index);
   std::map<std::string, std::optional<std::uint64_t>> sizes;

@@ -8,6 +8,7 @@
 #include "engine/kv/expire.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/quota.h"
+#include "sim/history/late_model.h"
 #include "sim/history/old_commands.h"
 
 namespace quorate::sim {
@@ -29,12 +30,18 @@ bool IsSeen(const EntryEffect::Kind kind) {
 }  // namespace
 
 ReferenceModel::ReferenceModel(const KvLimits& limits, Index start)
-    : limits_(limits), start_(start), applied_(start), horizon_(start) {
+    : limits_(limits),
+      start_(start),
+      applied_(start),
+      horizon_(start),
+      late_(std::make_unique<LateModel>()) {
   revisions_.push_back({start, Revision(0)});
   dates_.push_back({start, 0});
   stored_keys_[start] = 0;
   strong_eras_[Index()] = 0;
 }
+
+ReferenceModel::~ReferenceModel() = default;
 
 // ---- entries ------------------------------------------------------------------------------------------
 
@@ -59,8 +66,10 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kConfiguration:
     case EntryKind::kClusterVersion:
     case EntryKind::kRetireOrigin:
-    case EntryKind::kLate:
     case EntryKind::kRelease:
+      break;
+    case EntryKind::kLate:
+      ApplyLate(index, entry.payload.bytes());
       break;
     case EntryKind::kStrip: {
       const std::optional<Strip> strip = DecodeStrip(entry.payload.bytes());
@@ -75,6 +84,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
       if (!collect || mode_.mode != Mode::kEventual || !open || collect->era != mode_.era) break;
       dates_.push_back({index, std::max(dates_.back().date_ms, collect->upto.value() >> 16)});
       collected_.push_back({{collect->era, collect->upto.value(), 0xffff}, collect->end.over});
+      late_->OnCollect(collected_.back().upto, collect->stores_horizon);
       break;
     }
     case EntryKind::kExpire: {
@@ -107,6 +117,20 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
   }
   effect.took_effect = index;
   return effect;
+}
+
+// Late writes ignore the quota.
+void ReferenceModel::ApplyLate(Index index, std::string_view payload) {
+  const auto row = [this](const std::string& key) -> std::optional<ModelRow> {
+    const RowVersion& current = Current(key);
+    if (!current.value) return std::nullopt;
+    return ModelRow{*current.value, current.version, current.expiry_ms};
+  };
+  const auto store = [&](const std::vector<KeyWrite>& changes) {
+    for (const KeyWrite& write : changes) Write(index, write.key, write.value, write.expiry_ms);
+    return revision_ = Next(revision_);
+  };
+  late_->Apply({index, mode_, history_.now().is_configured, row, store}, payload);
 }
 
 void ReferenceModel::PassTo(std::uint64_t date_ms, Index index) {
@@ -202,7 +226,7 @@ EntryEffect ReferenceModel::DecideSwitch(Index index, std::string_view payload) 
   const std::uint64_t asked = wanted->epoch;
   const std::uint64_t now = mode_.epoch;
   if (wanted->to == Mode::kStrong) {
-    if (under_way) {
+    if (under_way && (wanted->absent.empty() || wanted->absent == mode_.absent)) {
       // The epoch that it began, the one that it ended, or after its fence the one before that.
       const bool fenced = mode_.phase != Phase::kPredrain;
       const bool known = asked == now || asked + 1 == now || (fenced && asked + 2 == now);
@@ -210,15 +234,23 @@ EntryEffect ReferenceModel::DecideSwitch(Index index, std::string_view payload) 
     } else if (in_force) {
       told.status =
           asked <= now && now <= asked + 3 ? SwitchStatus::kSwitched : SwitchStatus::kOtherEpoch;
+    } else if (asked == now && !wanted->absent.empty() && history_.now().is_configured) {
+      told.status = SwitchStatus::kHasHistory;
+    } else if (asked == now && !wanted->absent.empty() && late_->IsFull(mode_.era)) {
+      told.status = SwitchStatus::kLateListFull;
     } else if (asked == now) {
       told.status = SwitchStatus::kUnderWay;
       mode_ = ModeState{Mode::kEventual, mode_.era, mode_.epoch + 1, Phase::kPredrain, index};
+      mode_.absent = wanted->absent;
     } else {
       told.status = SwitchStatus::kOtherEpoch;
     }
   } else if (under_way && asked == now) {
     EndSwitch();
     mode_.given_up = GivenUp::kByOrder;
+  } else if (!in_force && asked == now &&
+             (wanted->force ? late_->now().policy.is_allowed : late_->now().is_open())) {
+    told.status = SwitchStatus::kAwaitsLateWrites;
   } else if (!in_force && asked == now) {
     mode_ = ModeState{Mode::kEventual, mode_.era + 1, mode_.epoch + 1};
     era_began_ = index;
@@ -275,6 +307,7 @@ EntryEffect ReferenceModel::DecideStep(Index index, std::string_view payload) {
     mode_.given_up = step->why;
     mode_.blocked_by = step->blocked_by;
   } else if (step->kind == StepKind::kComplete && fenced) {
+    late_->OnComplete(index, mode_, *step);
     mode_ = ModeState{Mode::kStrong, mode_.era + 1, mode_.epoch + 1};
     era_began_ = index;
     revision_ = Next(revision_);
@@ -295,6 +328,7 @@ void ReferenceModel::Rebase(const EraOutcome& merged) {
     const bool is_over = row.expiry_ms != 0 && row.expiry_ms <= dates_.back().date_ms;
     if (row.value && !is_over) wanted.emplace(row.key, &row);
   }
+  late_->OnRebase(merged);
   size_.Rebase(rows, collected_);
   stored_keys_[applied_] = size_.rows();
   collected_.clear();

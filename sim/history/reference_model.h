@@ -24,6 +24,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -42,6 +43,8 @@
 #include "sim/history/size_model.h"
 
 namespace quorate::sim {
+
+class LateModel;
 
 // What one entry did.
 struct EntryEffect {
@@ -73,6 +76,7 @@ class ReferenceModel {
  public:
   // The namespace is empty as of `start`.
   ReferenceModel(const KvLimits& limits, Index start);
+  ~ReferenceModel();
 
   // Requires: index = applied + 1. The result is valid until the next call.
   const EntryEffect& Apply(Index index, const Entry& entry);
@@ -96,6 +100,7 @@ class ReferenceModel {
   // An eventual era has ended with the last entry: the namespace has these rows now.
   void Rebase(const EraOutcome& merged);
   const HistoryModel& history() const { return history_; }
+  const LateModel& late() const { return *late_; }
   std::uint64_t evictions() const { return evictions_; }
 
   // What `read` must be told as of `at`. Requires: horizon <= at <= applied.
@@ -153,6 +158,7 @@ class ReferenceModel {
   EntryEffect DecideSwitch(Index index, std::string_view payload);
   EntryEffect DecideStep(Index index, std::string_view payload);
   EntryEffect DecideQuota(Index index, std::string_view payload);
+  void ApplyLate(Index index, std::string_view payload);
   EntryEffect TooLate(Index index) const;
   void PassTo(std::uint64_t date_ms, Index index);
   void ExpireWithEvents(std::uint64_t upto_ms, Index index);
@@ -211,6 +217,7 @@ class ReferenceModel {
   std::set<std::pair<std::uint64_t, std::string>> ends_;  // of current rows: expiry and key
   std::set<std::string> over_;
   HistoryModel history_;
+  std::unique_ptr<LateModel> late_;
   SizeModel size_;
   QuotaState quota_;
   std::vector<SizeModel::Collected> collected_;  // in this eventual era

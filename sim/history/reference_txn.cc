@@ -212,6 +212,7 @@ class ReferenceRun {
   OpResult Do(const DeleteRangeOp& op) {
     const std::vector<std::string> keys = KeysBetween(op.from, op.to);
     visits_ += keys.size();
+    done_.deletes_range = true;
     for (const std::string& key : keys) Do(DeleteOp{key});
     return {.number = std::ssize(keys)};
   }

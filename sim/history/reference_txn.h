@@ -61,6 +61,7 @@ struct EraOutcome {
   std::vector<ReplyRow> rows = {};  // without a value: the era deleted the key
   // The keys that the era wrote. A TTL refresh is a write, although it keeps the row's version.
   std::set<std::string> written = {};
+  std::map<std::string, Version> refreshed = {};  // the last refresh of each of the rows
 };
 
 inline constexpr std::size_t kAnySize = std::numeric_limits<std::uint32_t>::max();
@@ -84,6 +85,7 @@ struct ModelTxn {
   std::size_t bytes_looked_up = 0;
   std::map<std::string, std::int64_t> leases = {};  // of these writes
   BatchOp batch = {};
+  bool deletes_range = false;
 };
 // `rows`: the present rows, or at least those that the transaction can reach.
 ModelTxn RunReferenceTxn(const Txn& txn, ModelRows rows, const TxnRules& rules);

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "engine/service/service.h"
+#include "sim/machine/late_observer.h"
 #include "sim/machine/step_observer.h"
 #include "sim/shared/liveness.h"
 
@@ -41,7 +42,9 @@ class RequestObserver final : public ClientsPort {
       watch.expiry().OnReply(id_, request, outcome, shared_.now());
       shared_.membership.OnOutcome(id_, pending.since, outcome);
     });
-    if (outcome.kind == OutcomeKind::kDone && pending.kind != RequestKind::kStaleRead) {
+    if (outcome.by_fallback)
+      ReportFallbackReply(shared_, id_, {pending.group, pending.kind}, outcome);
+    if (outcome.kind == OutcomeKind::kDone && !IsLocal(pending.kind)) {
       Demand& demand = demands_[pending.group];
       ++(pending.kind == RequestKind::kRead ? demand.reads_done : demand.writes_done);
     }
@@ -79,7 +82,7 @@ class RequestObserver final : public ClientsPort {
       demand.writes_since = demand.data_writes_since = demand.reads_since = demand.sent_away_since;
     }
     for (const Pending& pending : requests_) {
-      if (!pending.open || pending.kind == RequestKind::kStaleRead) continue;
+      if (!pending.open || IsLocal(pending.kind)) continue;
       Demand& demand = demands_[pending.group];
       std::optional<std::int64_t>& since =
           pending.kind == RequestKind::kRead ? demand.reads_since : demand.writes_since;
@@ -99,6 +102,10 @@ class RequestObserver final : public ClientsPort {
     Index catalogue;  // what was applied of it when the request came
     bool open;
   };
+  static bool IsLocal(RequestKind kind) {
+    return kind == RequestKind::kStaleRead || kind == RequestKind::kFallbackRead ||
+           kind == RequestKind::kFallbackWrite || kind == RequestKind::kStartFallback;
+  }
   bool IsOpen(RequestId request) const {
     const std::uint64_t number = request.value();
     return number >= first_ && number < first_ + requests_.size() &&

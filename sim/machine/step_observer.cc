@@ -9,8 +9,10 @@
 #include "sim/check/era_rows.h"
 #include "sim/check/limits.h"
 #include "sim/check/upgrade.h"
+#include "sim/history/late_model.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
+#include "sim/machine/late_observer.h"
 #include "sim/machine/program_monitor.h"
 #include "sim/machine/tell_step.h"
 #include "storage/rows.h"
@@ -49,6 +51,15 @@ std::map<std::string_view, std::string_view> RowsOnDisk(const MemKv& map, const 
                       std::string_view(row->second).substr(0, row->second.size() - kSealBytes));
   }
   return rows;
+}
+
+void NoteLateState(const Hardware& hardware, const StateMachine& state, Index before) {
+  const GroupId group = state.space().group;
+  const ReferenceModel* const model = hardware.shared.serial.model(group);
+  if (model == nullptr || !model->late().HasEntryBetween(before, state.applied().index)) return;
+  const auto rows = RowsOnDisk(hardware.disk.map, state.space(), Table::kLate);
+  ReportLateState(hardware.shared, {hardware.identity.node, group}, state.meta(),
+                  hardware.disk.map.HoldsCorruption() ? nullptr : &rows);
 }
 
 // Short pauses of the process cannot be told from slow syncs, so they may make a disk seem slow, but never stalled. After a
@@ -165,7 +176,9 @@ void StepObserver::AfterWork() {
     const StateMachine* const state = host_.machine(group);
     if (state == nullptr) continue;
     const EntryId applied = state->applied();
-    if (std::exchange(applied_[group], applied) == applied) continue;
+    const EntryId before = std::exchange(applied_[group], applied);
+    if (before == applied) continue;
+    NoteLateState(hardware_, *state, before.index);
     shared_.Watch([&](Invariants& watch) {
       watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(shared_, hardware_.disk, *state));
     });
@@ -206,7 +219,9 @@ void StepObserver::ReportEffects() {
   system_appended_.clear();
   for (const Effect& effect : host_.last_effects()) {
     if (const Apply* apply = std::get_if<Apply>(&effect)) {
+      const Index before = shared_.committed.last(apply->group);
       NoteCommitted(shared_, *apply);
+      ReportLateEntries(shared_, apply->group, before);
       NoteCleanup(shared_, *apply);
     }
     if (shared_.program_monitor != nullptr) shared_.program_monitor->OnEffect(replica(), effect);
@@ -274,7 +289,7 @@ void StepObserver::ReportMerged(GroupId group) {
     const KvMeta& meta = machine->meta();
     const EraId era{group, meta.mode.era};
     const MemKv& map = hardware_.disk.map;
-    watch.conflicts().OnMerged(era, meta.merged);
+    if (!watch.eras().IsAbsent(id_, era)) watch.conflicts().OnMerged(era, meta.merged);
     // A sample, because it reads the whole state.
     if (shared_.events % (16 + meta.row_count) != 0 || map.HoldsCorruption()) return;
     watch.era_rows().OnState(id_, era,

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
+#include "sim/client/outage_steps.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 
@@ -109,8 +110,9 @@ void FinalChecks::StartProbes() {
   using enum Probe::Kind;
   if (step_ == Step::kSwitch) {
     std::erase_if(namespaces_, [this](const Namespace& one) {
-      // A joint configuration that waits to be left allows no switch.
+      // A joint configuration that waits to be left allows no switch, and nor does fallback.
       return !one.is_whole || !shared_.invariants.eras().IsEventual(one.group) ||
+             MayOweLateWrites(shared_, one.group) ||
              one.voters.front()->replica()->group(one.group)->configuration().joint();
     });
     namespaces_.resize(std::min(namespaces_.size(), kFullyProbedNamespaces));

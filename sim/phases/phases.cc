@@ -6,6 +6,7 @@
 
 #include <map>
 #include "absl/strings/str_cat.h"
+#include "sim/check/late_writes.h"
 #include "sim/machine/divergence.h"
 
 namespace quorate::sim {
@@ -452,6 +453,7 @@ std::optional<std::string> Phases::MissingConvergence() const {
       if (machine != nullptr && machine->applied().index != last.index)
         return name + ": work is left";
       if (IsCompactionDue(raft)) return name + ": " + NodeName(node) + " keeps its whole log";
+      if (auto owed = shared_.invariants.late_writes().Unsettled(node, group)) return owed;
     }
   }
   for (const GroupId group : Groups()) {

@@ -4,6 +4,7 @@
 
 #include "engine/kv/v1/command.h"
 #include "sim/check/conflicts.h"
+#include "sim/check/late_writes.h"
 #include "sim/check/leftovers.h"
 #include "sim/machine/step_observer.h"
 #include "sim/phases/phases.h"
@@ -63,6 +64,7 @@ void Phases::Scan() {
   for (const NodeId node : core_) LookAtStores(At(node));
   shared_.Watch([&](Invariants& watch) { watch.eras().OnEnd(); });
   shared_.Watch([&](Invariants& watch) { watch.conflicts().OnEnd(); });
+  shared_.Watch([&](Invariants& watch) { watch.late_writes().OnEnd(); });
   shared_.WatchConnections([](ConnectionCheck& check) { check.OnEnd(); });
 }
 

@@ -138,13 +138,17 @@ void Checkers::OnInput(const ObservedStep& step) {
 
 void Checkers::OnRequest(GhostNode& node, const ClientRequest& request) {
   if (request.kind == RequestKind::kConflicts) return;
+  // Fallback has a checker of its own.
+  if (request.kind == RequestKind::kFallbackRead || request.kind == RequestKind::kFallbackWrite ||
+      request.kind == RequestKind::kStartFallback)
+    return;
   standings.OnRequest(node.id, request);
   if (request.kind == RequestKind::kInspect) return;
   const GhostReplica& replica = node.ReplicaOf(request.group);
   const bool is_write = request.kind == RequestKind::kWrite;
-  const bool needs_log = request.kind == RequestKind::kSwitchMode ||
-                         request.kind == RequestKind::kSetQuota ||
-                         (is_write && request.session != SessionId());
+  const bool needs_log =
+      request.kind == RequestKind::kSwitchMode || request.kind == RequestKind::kSetQuota ||
+      request.kind == RequestKind::kLate || (is_write && request.session != SessionId());
   if (!needs_log && replica.last_view.eventual) {
     eras.OnRequest(node.id, request);
   } else if (!needs_log && is_write) {
@@ -276,8 +280,9 @@ void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
   const GroupView* after = step.After(query.group);  // the query may have waited for its era
   const GroupView& view = after != nullptr ? *after : replica.last_view;
   if (!replica.last_view.eventual && !view.eventual) return requests.OnQuery(replica, query);
-  // A node that was declared lost does not learn how the era ended.
-  if (!eras.IsLost(step.node.id)) dates.OnRead({query.group, view.era}, query.date_ms);
+  // A node that was declared lost or left out does not learn how the era ended.
+  if (!eras.IsLost(step.node.id) && !eras.IsAbsent(step.node.id, {query.group, view.era}))
+    dates.OnRead({query.group, view.era}, query.date_ms);
   for (const QueryItem& item : query.items) eras.OnQuery(step.node.id, item.request, query.date_ms);
 }
 

@@ -1,0 +1,282 @@
+#include "sim/check/late_writes.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "sim/check/eras_show.h"
+#include "sim/history/reference_model.h"
+
+namespace quorate::sim {
+namespace {
+
+std::string NameOfLate(EraId era, OriginAt dot) {
+  return absl::StrCat(Show(dot), " of era ", era.era, " of g", era.group.value());
+}
+
+// A fork repair republishes an entry under another name.
+bool HasSameWrites(const Payload& a, const Payload& b) {
+  EventualWrites first;
+  EventualWrites second;
+  return DecodeWrites(a.bytes(), first) && DecodeWrites(b.bytes(), second) &&
+         std::ranges::equal(first, second, {}, KeyWriteOf, KeyWriteOf);
+}
+
+std::string RenderLate(const LateModel::Summary& summary) {
+  std::string text =
+      absl::StrCat(summary.applied, " applied, ", summary.listed, " listed, fallback ",
+                   summary.policy.is_allowed ? "allowed" : "denied");
+  for (const auto& [era, node] : summary.debts)
+    absl::StrAppend(&text, ", n", node.value(), " owes era ", era);
+  return text;
+}
+
+}  // namespace
+
+const LateWriteCheck::Group* LateWriteCheck::Find(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() || found->second.is_dropped ? nullptr : &found->second;
+}
+
+// ---- the log -------------------------------------------------------------------------------------------
+
+void LateWriteCheck::OnCommitted(GroupId group, const ReferenceModel& model) {
+  const std::vector<LateModel::Event>& events = model.late().events();
+  if (events.empty()) return;
+  Group& known = groups_[group];
+  known.model = &model;
+  while (known.events < events.size()) CheckEvent(group, events[known.events++]);
+}
+
+void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
+  using enum LateModel::Event::Kind;
+  Group& group = groups_.at(id);
+  const EraId era{id, event.era};
+  group.eras.insert(event.era);
+  if (event.kind == kAllowed) eras_.OnFallbackAllowed(era);
+  if (group.is_dropped) return;
+  if (event.kind == kSettled)
+    CheckReleased(event.node, era, std::nullopt, event.index, "is freed of its debt");
+  if (event.kind == kSkipped) CheckGap(id, event);
+  if (event.kind != kDecided) return;
+  const auto expect = [&](bool holds, const char* what) {
+    verdicts_.Expect(Check::kLateDecidedOnce, holds, [&] {
+      return absl::StrCat("index ", event.index.value(), " submits ", NameOfLate(era, event.dot),
+                          what);
+    });
+  };
+  expect(WasCreated(era, event.dot, event.entry), ", which its origin has not written durably");
+  const bool is_new =
+      group.decided.try_emplace({event.era, event.dot.origin, event.entry.stamp}, event.index)
+          .second;
+  const Branches* const branches = eras_.BranchesOf(era);
+  if ((branches != nullptr && !branches->empty()) || !damaged_.empty()) return;
+  const Index before(event.index.value() - 1);
+  expect(
+      is_new && event.dot.seq > group.model->late().CursorAt(event.era, event.dot.origin, before),
+      ", which is decided or in the cut");
+}
+
+bool LateWriteCheck::WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const {
+  for (const FallbackCheck::Log& log : fallback_.logs()) {
+    if (log.era != era || log.origin != dot.origin || dot.seq.value() > log.entries.size())
+      continue;
+    const FallbackCheck::Logged& logged = log.entries[dot.seq.value() - 1];
+    return logged.entry == entry && logged.unsynced == PersistSeq();
+  }
+  return eras_.WasCreated(era, dot, entry);
+}
+
+void LateWriteCheck::CheckGap(GroupId id, const LateModel::Event& event) {
+  const EraId era{id, event.era};
+  for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+    if (owed.dot.origin != event.dot.origin || owed.dot.seq > event.dot.seq || VerdictOf(era, owed))
+      continue;
+    const auto is_excused = [this](NodeId node) { return IsGone(node) || damaged_.contains(node); };
+    // Otherwise it stays owed, and a holder has to submit it.
+    if (std::ranges::all_of(owed.holders, is_excused))
+      groups_.at(id).decided[{event.era, owed.dot.origin, owed.entry.stamp}] = Index();
+  }
+}
+
+// ---- what is owed --------------------------------------------------------------------------------------
+
+std::vector<Eras::Owed> LateWriteCheck::AcknowledgedIn(EraId era) const {
+  std::vector<Eras::Owed> entries = eras_.OutsideCut(era);
+  for (const FallbackCheck::Log& log : fallback_.logs()) {
+    for (std::size_t i = 0; log.era == era && i < log.entries.size(); ++i) {
+      if (log.entries[i].acknowledged_at != 0)
+        entries.push_back(
+            {{log.origin, OriginSeq(i + 1)}, log.entries[i].entry, log.node, {log.node}});
+    }
+  }
+  return entries;
+}
+
+std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entry) const {
+  const Group& group = groups_.at(era.group);
+  const auto found = group.decided.find({era.era, entry.dot.origin, entry.entry.stamp});
+  if (found != group.decided.end()) return found->second;
+  const Branches* const branches = eras_.BranchesOf(era);
+  if (branches == nullptr || !branches->IsAfterFork(entry.dot)) return std::nullopt;
+  const bool has_copy =
+      std::ranges::any_of(group.model->late().events(), [&](const LateModel::Event& event) {
+        return event.era == era.era && HasSameWrites(event.entry.payload, entry.entry.payload);
+      });
+  return has_copy ? std::optional(Index()) : std::nullopt;
+}
+
+void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
+                                   const char* how) {
+  if (Find(era.group) == nullptr || IsGone(node)) return;
+  for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+    if (!Contains(owed.holders, node) ||
+        (last && (owed.dot.origin != last->origin || owed.dot.seq > last->seq)))
+      continue;
+    const std::optional<Index> verdict = VerdictOf(era, owed);
+    const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
+    verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
+      return absl::StrCat("n", node.value(), " ", how, ", but the acknowledged ",
+                          NameOfLate(era, owed.dot),
+                          verdict ? " has no verdict in its flushed state" : " is not decided");
+    });
+  }
+}
+
+void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& record,
+                              absl::FunctionRef<Index(GroupId)> flushed) {
+  if (const auto* const append = std::get_if<AppendOrigin>(&record)) {
+    if (eras_.HasFallback({append->group, append->era})) fallback_.OnAppend(node, seq, *append);
+  } else if (const auto* const trim = std::get_if<DropOriginPrefix>(&record)) {
+    if (trim->skips) return;
+    CheckReleased(node, {trim->group, trim->era}, OriginAt{trim->origin, trim->upto.seq},
+                  flushed(trim->group), "trims its log");
+  } else if (const auto* const drop = std::get_if<DropEra>(&record)) {
+    CheckReleased(node, {drop->group, drop->era}, std::nullopt, flushed(drop->group),
+                  "drops its logs");
+  } else if (const auto* const gone = std::get_if<DropGroup>(&record)) {
+    groups_[gone->group].is_dropped = true;
+  }
+}
+
+void LateWriteCheck::OnEnd() {
+  for (const auto& [id, group] : groups_) {
+    if (group.is_dropped) continue;
+    const LateModel::Summary& now = group.model->late().now();
+    for (const std::uint32_t number : group.eras) {
+      const EraId era{id, number};
+      const auto will_drain = [&](NodeId node) {
+        return now.debts.contains({number, node}) || now.Allows(number);
+      };
+      for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+        verdicts_.Expect(
+            Check::kLateIsKept,
+            VerdictOf(era, owed) || IsGone(owed.maker) ||
+                std::ranges::any_of(owed.holders, will_drain),
+            [&] {
+              return NameOfLate(era, owed.dot) +
+                     " was acknowledged, but is neither decided nor owed by a node that holds it";
+            });
+      }
+    }
+  }
+}
+
+std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group) const {
+  const Group* const known = Find(group);
+  if (known == nullptr || IsGone(node)) return std::nullopt;
+  const LateModel& model = known->model->late();
+  for (const auto& [era, debtor] : model.now().debts) {
+    if (debtor == node)
+      return absl::StrCat("group ", group.value(), ": n", node.value(), " has not settled era ",
+                          era);
+  }
+  for (const FallbackCheck::Log& log : fallback_.logs()) {
+    if (log.node == node && log.era.group == group && model.now().Allows(log.era.era) &&
+        model.CursorAt(log.era.era, log.origin, known->model->applied()).value() <
+            log.entries.size())
+      return absl::StrCat("group ", group.value(), ": n", node.value(),
+                          " has not drained its fallback writes");
+  }
+  return std::nullopt;
+}
+
+// ---- replicas and clients ------------------------------------------------------------------------------
+
+void LateWriteCheck::OnState(NodeId node, GroupId group, Index applied, const LateState& state,
+                             const std::optional<LateModel::List>& list) {
+  const Group* const known = Find(group);
+  if (known == nullptr || eras_.IsSpoiled(node, group)) return;
+  const auto where = [&] {
+    return absl::StrCat("n", node.value(), " g", group.value(), " at index ", applied.value(),
+                        ": ");
+  };
+  const LateModel& model = known->model->late();
+  if (list) {
+    const LateModel::List due = model.ListAt(applied);
+    verdicts_.Expect(Check::kLateVerdict, *list == due, [&] {
+      const auto [has, wants] = std::ranges::mismatch(*list, due);
+      const bool lacks = wants != due.end() && (has == list->end() || wants->first <= has->first);
+      const auto& [name, write] = lacks ? *wants : *has;
+      return absl::StrCat(where(), lacks ? "does not list" : "wrongly lists", " the write of ",
+                          Show(write.value), " to ", RenderBytes(write.key), " by origin ",
+                          name.first.origin, " in era ", name.first.era);
+    });
+  }
+  const LateModel::Summary& due = model.At(applied);
+  LateModel::Summary told{.policy = state.fallback,
+                          .policy_era = due.policy_era,
+                          .applied = state.applied,
+                          .listed = state.listed};
+  for (const LateEra& era : state.eras) {
+    for (const NodeId debtor : era.debtors) told.debts.emplace(era.era, debtor);
+  }
+  verdicts_.Expect(Check::kLateVerdict, told == due, [&] {
+    return absl::StrCat(where(), "has ", RenderLate(told), "; expected ", RenderLate(due));
+  });
+}
+
+void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service::Result& result,
+                                const Token& seen) {
+  const Group* const group = Find(submitted.group);
+  const Outcome& outcome = result.outcome;
+  Token shown;
+  Decode(outcome.token.bytes(), shown);
+  if (group == nullptr || (!outcome.token.empty() && eras_.IsKnown({submitted.group, shown.era})))
+    return;
+  const LateModel& model = group->model->late();
+  const auto expect = [&](bool holds, OriginAt dot) {
+    verdicts_.Expect(Check::kLateIsSeen, holds, [&] {
+      return absl::StrCat(Render(submitted), " -> ", Render(result), ": its client has seen ",
+                          NameOfLate({submitted.group, seen.era}, dot),
+                          ", which has no verdict there");
+    });
+  };
+  const VersionVector owed = eras_.BeforeForks({submitted.group, seen.era}, seen.seen);
+  for (const OriginAt& dot : owed.origins()) {
+    const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
+      return log.origin == dot.origin && IsGone(log.node);
+    });
+    if (dot.origin == OriginId() || is_gone || !model.At(outcome.serial).IsOpen(seen.era)) continue;
+    expect(model.CursorAt(seen.era, dot.origin, outcome.serial) >= dot.seq ||
+               (outcome.by_fallback && shown.era == seen.era && shown.seen.Holds(dot)),
+           dot);
+  }
+}
+
+void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted,
+                                    const service::Result& result) {
+  // A retry may get the result of an attempt at another node.
+  if (submitted.request.required_mode || submitted.id) return;
+  for (const FallbackCheck::Log& log : fallback_.logs()) {
+    if (log.node != submitted.node || log.era.group != submitted.group) continue;
+    const auto last = std::find_if(
+        log.entries.rbegin(), log.entries.rend(), [&](const FallbackCheck::Logged& one) {
+          return one.acknowledged_at != 0 && one.acknowledged_at < submitted.event;
+        });
+    if (last == log.entries.rend()) continue;
+    const OriginSeq seq(static_cast<std::uint64_t>(log.entries.rend() - last));
+    CheckToken(submitted, result, {log.era.era, WithSeq({}, {log.origin, seq})});
+  }
+}
+
+}  // namespace quorate::sim

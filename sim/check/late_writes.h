@@ -1,0 +1,80 @@
+// sim/check/late_writes.h — the fate of each write that was acknowledged outside the Raft log and outside a cut.
+//
+// Model: such a write is *owed* until the log decides it. Meanwhile a node that still has to drain holds it. The reference model
+//   (history/late_model.h) then says whether it is applied or listed. Only a wiped, damaged or lost disk excuses its loss.
+// Reported ids: LATE-1 what is submitted · LATE-2 what replicas decide · LATE-3 what is owed · LATE-4 what requests see.
+// Cost: none in a namespace that has never had an absentee or allowed fallback.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "sim/check/fallback_check.h"
+#include "sim/history/late_model.h"
+
+namespace quorate::sim {
+
+class LateWriteCheck {
+ public:
+  LateWriteCheck(Verdicts& verdicts, Eras& eras)
+      : verdicts_(verdicts), eras_(eras), fallback_(verdicts) {}
+
+  // After the model has applied more entries. It must outlive this.
+  void OnCommitted(GroupId group, const ReferenceModel& model);
+  bool is_used() const { return !groups_.empty(); }
+  // `flushed`: the index up to which the node's state store holds a namespace durably.
+  void OnRecord(NodeId node, PersistSeq seq, const LogRecord& record,
+                absl::FunctionRef<Index(GroupId)> flushed);
+  void OnWiped(NodeId node) { wiped_.insert(node); }
+  void OnLogDamaged(NodeId node) { damaged_.insert(node); }
+  // `list`: the replica's records; nullopt: they cannot be read.
+  void OnState(NodeId node, GroupId group, Index applied, const LateState& state,
+               const std::optional<LateModel::List>& list);
+  // A result that is done. `seen`: a token that its client has brought, or got on the same connection.
+  void CheckToken(const SubmittedRequest& submitted, const service::Result& result,
+                  const Token& seen);
+  // An unpinned request sees the fallback writes that its node had acknowledged.
+  void CheckOwnWrites(const SubmittedRequest& submitted, const service::Result& result);
+  void OnEnd();
+
+  // What the node has yet to drain or settle.
+  std::optional<std::string> Unsettled(NodeId node, GroupId group) const;
+  FallbackCheck& fallback() { return fallback_; }
+
+ private:
+  using EntryName = std::tuple<std::uint32_t, OriginId, Stamp>;
+  struct Group {
+    const ReferenceModel* model = nullptr;
+    std::size_t events = 0;              // that were checked
+    std::set<std::uint32_t> eras;        // that were ever open
+    std::map<EntryName, Index> decided;  // 0: no state has to hold the verdict
+    bool is_dropped = false;
+  };
+
+  // nullptr: it has no late writes, or was dropped.
+  const Group* Find(GroupId group) const;
+  std::vector<Eras::Owed> AcknowledgedIn(EraId era) const;
+  std::optional<Index> VerdictOf(EraId era, const Eras::Owed& entry) const;
+  bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.IsLost(node); }
+  void CheckEvent(GroupId id, const LateModel::Event& event);
+  void CheckGap(GroupId id, const LateModel::Event& event);
+  bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
+  // The node is about to forget the era's entries up to `last`, or all. Their verdicts must be at `upto` or earlier.
+  void CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
+                     const char* how);
+
+  Verdicts& verdicts_;
+  Eras& eras_;
+  FallbackCheck fallback_;
+  std::map<GroupId, Group> groups_;
+  std::set<NodeId> wiped_;
+  std::set<NodeId> damaged_;
+};
+
+}  // namespace quorate::sim

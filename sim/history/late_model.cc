@@ -1,0 +1,274 @@
+#include "sim/history/late_model.h"
+
+#include <algorithm>
+
+namespace quorate::sim {
+namespace {
+
+// From engine/late/applier.h.
+constexpr std::size_t kDisplacedBytesOfAnEntry = std::size_t{4} << 20;
+
+// Whether the write lists this one among its ancestors (engine/eventual/seen.h).
+bool NamesAncestor(const EventualWrite& write, const Version& earlier) {
+  if (write.seen.empty()) return earlier <= write.replaced;
+  Decoder in(write.seen);
+  std::uint64_t latest = in.Varint();
+  while (in.ok() && in.left() > 0) {
+    const bool is_its_origin = in.Varint() == earlier.origin;
+    const std::uint64_t stamp = in.Varint();
+    if (is_its_origin) latest = std::max(latest, stamp);
+  }
+  return earlier.ord <= latest ||
+         (earlier.origin == write.replaced.origin && earlier <= write.replaced);
+}
+
+}  // namespace
+
+KeyWrite KeyWriteOf(const EventualWrite& write) {
+  return {std::string(write.key), std::optional<std::string>(write.value), write.expiry_ms};
+}
+
+bool LateModel::Summary::IsOpen(std::uint32_t era) const {
+  return Allows(era) ||
+         std::ranges::any_of(debts, [era](const auto& debt) { return debt.first == era; });
+}
+
+// ---- other entries -------------------------------------------------------------------------------------
+
+void LateModel::OnComplete(Index index, const ModeState& ending, const SwitchStep& step) {
+  eventual_eras_.insert(ending.era);
+  if (!ending.absent.empty()) {
+    SetDebtors(index, ending.era, ending.absent);
+    for (const OriginEnd& end : step.ends)
+      cursors_[{ending.era, end.origin}].by_branch[NodeId()] = end.place;
+    for (const OriginAt& last : step.upto.origins())
+      cursors_[{ending.era, last.origin}].furthest[index] = last.seq;
+    events_.push_back({Event::Kind::kLeftOut, index, ending.era});
+    summaries_[index] = now_;
+  }
+  OnRangeDeleted(std::exchange(collected_, {}));
+}
+
+void LateModel::OnRebase(const EraOutcome& merged) {
+  if (!now_.is_open()) return;
+  for (const ReplyRow& row : merged.rows) {
+    if (!merged.written.contains(row.key)) continue;
+    const auto refreshed = merged.refreshed.find(row.key);
+    last_writes_[row.key] = {
+        {row.version, refreshed == merged.refreshed.end() ? Version() : refreshed->second},
+        row.version,
+        eventual_eras_.contains(row.version.era) ? row.version : Version(),
+        !row.value};
+  }
+}
+
+void LateModel::OnCollect(const Version& upto, bool is_remembered) {
+  if (is_remembered) collected_ = std::max(collected_, upto);
+  OnRangeDeleted(upto);
+}
+
+void LateModel::OnWrite(const std::string& key, const Version& version) {
+  if (now_.is_open()) last_writes_[key] = {{version, {}}, version};
+}
+
+void LateModel::OnRangeDeleted(const Version& version) {
+  if (now_.is_open()) floor_ = std::max(floor_, version);
+}
+
+// ---- debts, the policy and the list --------------------------------------------------------------------
+
+void LateModel::Apply(const Context& context, std::string_view payload) {
+  const std::optional<LateEntry> entry = DecodeLateEntry(payload);
+  statuses_[context.index] =
+      entry ? std::visit([&](const auto& one) { return this->Run(context, one); }, *entry)
+            : LateStatus::kMalformed;
+  summaries_[context.index] = now_;
+  if (!now_.is_open()) last_writes_.clear();
+}
+
+void LateModel::SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes) {
+  std::erase_if(now_.debts, [era](const auto& debt) { return debt.first == era; });
+  for (const NodeId node : nodes) now_.debts.emplace(era, node);
+  owed_since_[era] = index;
+}
+
+LateStatus LateModel::Run(const Context& context, const SettleDebt& settle) {
+  if (!now_.debts.contains({settle.era, settle.node})) return LateStatus::kDone;
+  if (settle.since != owed_since_.at(settle.era)) return LateStatus::kChanged;
+  now_.debts.erase({settle.era, settle.node});
+  events_.push_back({Event::Kind::kSettled, context.index, settle.era, settle.node});
+  return LateStatus::kDone;
+}
+
+LateStatus LateModel::Run(const Context& context, const CancelDebts& cancel) {
+  for (const auto& [era, since] : owed_since_) Run(context, SettleDebt{era, cancel.node, since});
+  return LateStatus::kDone;
+}
+
+LateStatus LateModel::Run(const Context& context, const SetFallback& set) {
+  const std::uint32_t era = context.mode.era;
+  if (set.follows + 1 == policy_changes_ && set.policy == now_.policy) return LateStatus::kDone;
+  if (set.follows != policy_changes_) return LateStatus::kChanged;
+  if (set.policy.is_allowed) {
+    if (context.mode.mode == Mode::kEventual) return LateStatus::kNotStrong;
+    if (context.has_history) return LateStatus::kHasHistory;
+    if (IsFull(era)) return LateStatus::kFull;
+    if (!now_.is_open()) floor_ = {era, context.index.value(), 0};
+    fallback_eras_.insert(era);
+    events_.push_back({Event::Kind::kAllowed, context.index, era});
+  }
+  if (set.policy.is_allowed || now_.policy.is_allowed)
+    SetDebtors(context.index, era, set.policy.is_allowed ? NodeSet() : set.members);
+  now_.policy = set.policy;
+  now_.policy_era = era;
+  leaving_.clear();
+  ++policy_changes_;
+  return LateStatus::kDone;
+}
+
+LateStatus LateModel::Run(const Context& context, const SetLeaving& leaving) {
+  if (now_.policy.is_allowed && std::exchange(leaving_, leaving.nodes) != leaving.nodes)
+    SetDebtors(context.index, context.mode.era, leaving_);
+  return LateStatus::kDone;
+}
+
+LateStatus LateModel::Run(const Context& context, const ClearLateList& clear) {
+  if (clear.listed != now_.listed) return LateStatus::kChanged;
+  for (Record& record : records_) record.cleared = record.cleared.value_or(context.index);
+  in_list_.clear();
+  return LateStatus::kDone;
+}
+
+void LateModel::AddRecord(Index index, const Version& made, const KeyWrite& write) {
+  if (!in_list_.emplace(made, write.key).second) return;
+  records_.push_back({index, std::nullopt, {{made, write.key}, write}});
+  ++now_.listed;
+}
+
+// ---- late writes ---------------------------------------------------------------------------------------
+
+LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
+  if (!now_.IsOpen(late.era) && (late.branch == NodeId() || !fallback_eras_.contains(late.era)))
+    return LateStatus::kNotOpen;
+  if (late.follows != cursors_[{late.era, late.origin}].by_branch[late.branch])
+    return LateStatus::kChanged;
+  std::vector<OriginPlace> places = {late.follows};
+  for (const OriginEntry& entry : late.entries) {
+    const OriginSeq seq = Next(places.back().seq);
+    places.push_back({seq, entry.stamp, ChainOf(places.back().chain, seq, entry)});
+  }
+  OriginAt dot{late.origin, OriginSeq(late.end.seq.value() - late.entries.size())};
+  if (late.lost > 0)
+    events_.push_back({Event::Kind::kSkipped, context.index, late.era, late.branch, dot});
+  displaced_bytes_ = 0;
+  std::size_t done = 0;
+  for (; done < late.entries.size(); ++done) {
+    if (displaced_bytes_ > kDisplacedBytesOfAnEntry && places.back() == late.end) break;
+    dot.seq = Next(dot.seq);
+    Event event{Event::Kind::kDecided, context.index, late.era,
+                late.branch,           dot,           late.entries[done]};
+    EventualWrites writes;
+    DecodeWrites(event.entry.payload.bytes(), writes);
+    for (const EventualWrite& write : writes) {
+      if (Judge(context, {late.era, event.entry.stamp.value(), late.origin.value()}, write))
+        event.changes.push_back(KeyWriteOf(write));
+    }
+    if (!event.changes.empty()) event.revision = context.store(event.changes);
+    events_.push_back(std::move(event));
+  }
+  MoveCursor(context.index, late, done == late.entries.size() ? late.end : places[done]);
+  return LateStatus::kDone;
+}
+
+void LateModel::MoveCursor(Index index, const LateWrites& late, const OriginPlace& to) {
+  Cursors& cursors = cursors_[{late.era, late.origin}];
+  cursors.by_branch[late.branch] = to;
+  if (to.seq > cursors.furthest.rbegin()->second) cursors.furthest[index] = to.seq;
+}
+
+bool LateModel::Judge(const Context& context, const Version& made, const EventualWrite& write) {
+  const KeyWrite own = KeyWriteOf(write);
+  const Version here{context.mode.era, context.index.value(), 0};
+  const bool is_fallback = fallback_eras_.contains(made.era);
+  Rank rank{made, {}};
+  if (is_fallback || write.is_refresh)
+    rank = {is_fallback ? write.replaced : write.value_version, made};
+  const std::optional<ModelRow> row = context.row(own.key);
+  const auto known = last_writes_.find(own.key);
+  LastWrite last{{row ? row->version : Version(), {}}, {}};
+  if (known != last_writes_.end()) last = known->second;
+  if (!row && last.rank <= Rank{floor_, {}}) last = {{floor_, {}}, {}};
+  const bool is_ordered =
+      context.mode.mode == Mode::kStrong && now_.IsOpen(made.era) && rank.first < here;
+  if (is_ordered && rank == last.rank) return false;
+  if (!is_ordered || rank < last.rank || (write.is_refresh && !row)) {
+    AddRecord(context.index, made, own);
+    return false;
+  }
+  if (row && !HadSeen(made, write, last)) {
+    AddRecord(context.index, last.made, {own.key, row->value, row->expiry_ms});
+    displaced_bytes_ += row->value.size();
+  } else if (last.is_delete && !HadSeen(made, write, last)) {
+    AddRecord(context.index, last.made, {own.key});
+  }
+  Version writer = made;
+  if (write.is_refresh) writer = eventual_eras_.contains(rank.first.era) ? rank.first : Version();
+  last_writes_[own.key] = {rank, here, writer, !own.value};
+  ++now_.applied;
+  return own.value || row;
+}
+
+// Requires: the write outranks `last`.
+bool LateModel::HadSeen(const Version& made, const EventualWrite& write,
+                        const LastWrite& last) const {
+  const Version& value = write.is_refresh ? write.value_version : made;
+  if (last.made == Version() || last.made.origin == value.origin) return true;
+  if (fallback_eras_.contains(made.era)) return last.stored < write.replaced;
+  return last.stored.era < made.era ||
+         (last.made.era == value.era && NamesAncestor(write, last.made));
+}
+
+// ---- questions -----------------------------------------------------------------------------------------
+
+bool LateModel::IsFull(std::uint32_t era) const {
+  std::set<std::uint32_t> eras;
+  for (const auto& debt : now_.debts) eras.insert(debt.first);
+  if (fallback_eras_.contains(era)) eras.insert(era);
+  return eras.size() > LateState::kMaxEras;
+}
+
+bool LateModel::HasEntryBetween(Index after, Index upto) const {
+  const auto next = summaries_.upper_bound(after);
+  return next != summaries_.end() && next->first <= upto;
+}
+
+std::optional<LateStatus> LateModel::StatusAt(Index index) const {
+  const auto found = statuses_.find(index);
+  return found == statuses_.end() ? std::nullopt : std::optional(found->second);
+}
+
+LateModel::List LateModel::ListAt(Index index) const {
+  List list;
+  for (const Record& record : records_) {
+    if (record.listed <= index && index < record.cleared.value_or(Next(index)))
+      list.insert(record.write);
+  }
+  return list;
+}
+
+OriginSeq LateModel::CursorAt(std::uint32_t era, OriginId origin, Index index) const {
+  const auto found = cursors_.find({era, origin});
+  return found == cursors_.end() ? OriginSeq()
+                                 : std::prev(found->second.furthest.upper_bound(index))->second;
+}
+
+std::optional<Index> LateModel::DecidedAt(std::uint32_t era, OriginAt dot) const {
+  const auto found = cursors_.find({era, dot.origin});
+  if (found == cursors_.end()) return std::nullopt;
+  for (const auto& [index, seq] : found->second.furthest) {
+    if (seq >= dot.seq) return index;
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,140 @@
+// sim/history/late_model.h — what a namespace's log must do with late writes.
+//
+// Model: written from the contracts in engine/late/, whose codecs it shares. It has no delete markers, and no ranks in rows.
+//   Instead it remembers the last write or delete of every key for as long as any era is open, whatever expires or is collected.
+// Not modelled: the limits on the markers and on the bytes of the list, which no run reaches.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "engine/late/entry.h"
+#include "engine/mode/switch.h"
+#include "sim/history/call.h"
+#include "sim/history/reference_txn.h"
+
+namespace quorate::sim {
+
+KeyWrite KeyWriteOf(const EventualWrite& write);
+
+class LateModel {
+ public:
+  // By the version that the write was made with, and its key.
+  using List = std::map<std::pair<Version, std::string>, KeyWrite>;
+  struct Summary {
+    std::set<std::pair<std::uint32_t, NodeId>> debts = {};  // by era
+    FallbackPolicy policy = {};
+    std::uint32_t policy_era = 0;
+    std::uint64_t applied = 0;
+    std::uint64_t listed = 0;
+    friend bool operator==(const Summary&, const Summary&) = default;
+
+    bool Allows(std::uint32_t era) const { return policy.is_allowed && era == policy_era; }
+    bool IsOpen(std::uint32_t era) const;
+    bool is_open() const { return policy.is_allowed || !debts.empty(); }
+  };
+  struct Event {
+    enum class Kind : std::uint8_t {
+      kLeftOut,  // a switch has ended the era without some members
+      kAllowed,  // fallback
+      kSettled,  // `node` no longer owes the era
+      kSkipped,  // the undecided entries up to `dot` are given up as unreadable
+      kDecided,  // `entry`
+    };
+    Kind kind = Kind::kDecided;
+    Index index;
+    std::uint32_t era = 0;
+    NodeId node = {};
+    OriginAt dot = {};
+    OriginEntry entry = {};
+    std::vector<KeyWrite> changes = {};  // what clients can see of it
+    Revision revision = {};              // after them
+  };
+  // The namespace at the entry that is being applied.
+  struct Context {
+    Index index;
+    const ModeState& mode;
+    bool has_history;
+    absl::FunctionRef<std::optional<ModelRow>(const std::string& key)> row;
+    absl::FunctionRef<Revision(const std::vector<KeyWrite>& changes)> store;
+  };
+
+  // ---- entries
+  void Apply(const Context& context, std::string_view payload);
+  // `ending`: the mode before the step that completes a switch.
+  void OnComplete(Index index, const ModeState& ending, const SwitchStep& step);
+  void OnRebase(const EraOutcome& merged);
+  void OnCollect(const Version& upto, bool is_remembered);
+  // An ordinary strong put or delete, even of an absent key.
+  void OnWrite(const std::string& key, const Version& version);
+  void OnRangeDeleted(const Version& version);
+
+  // ---- questions
+  const Summary& now() const { return now_; }
+  const Summary& At(Index index) const { return std::prev(summaries_.upper_bound(index))->second; }
+  bool IsFull(std::uint32_t era) const;
+  const std::vector<Event>& events() const { return events_; }
+  // Whether an entry in (after, upto] concerns late writes.
+  bool HasEntryBetween(Index after, Index upto) const;
+  // nullopt: the entry is of another kind.
+  std::optional<LateStatus> StatusAt(Index index) const;
+  List ListAt(Index index) const;
+  // The last entry that is decided by then, or in the cut.
+  OriginSeq CursorAt(std::uint32_t era, OriginId origin, Index index) const;
+  std::optional<Index> DecidedAt(std::uint32_t era, OriginAt dot) const;
+
+ private:
+  using Rank = std::pair<Version, Version>;
+  struct LastWrite {
+    Rank rank;
+    Version stored;     // from which on other nodes could see it
+    Version made = {};  // {}: it is an ordinary strong write
+    bool is_delete = false;
+  };
+  struct Record {
+    Index listed;
+    std::optional<Index> cleared;
+    List::value_type write;
+  };
+
+  LateStatus Run(const Context& context, const LateWrites& late);
+  LateStatus Run(const Context& context, const SettleDebt& settle);
+  LateStatus Run(const Context& context, const CancelDebts& cancel);
+  LateStatus Run(const Context& context, const SetFallback& set);
+  LateStatus Run(const Context& context, const SetLeaving& leaving);
+  LateStatus Run(const Context& context, const ClearLateList& clear);
+  void SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes);
+  void MoveCursor(Index index, const LateWrites& late, const OriginPlace& to);
+  // Returns whether clients can see a change.
+  bool Judge(const Context& context, const Version& made, const EventualWrite& write);
+  bool HadSeen(const Version& made, const EventualWrite& write, const LastWrite& last) const;
+  void AddRecord(Index index, const Version& made, const KeyWrite& write);
+
+  Summary now_;
+  std::map<Index, Summary> summaries_ = {{Index(), Summary()}};  // since that index
+  std::map<Index, LateStatus> statuses_;
+  std::vector<Event> events_;
+  std::vector<Record> records_;
+  std::set<List::key_type> in_list_;
+  std::map<std::string, LastWrite> last_writes_;
+  Version floor_;
+  Version collected_;                      // in the current eventual era
+  std::set<std::uint32_t> eventual_eras_;  // that have ended
+  std::set<std::uint32_t> fallback_eras_;
+  std::map<std::uint32_t, Index> owed_since_;
+  std::uint64_t policy_changes_ = 0;
+  NodeSet leaving_;
+  std::size_t displaced_bytes_ = 0;  // by this entry
+  struct Cursors {
+    std::map<NodeId, OriginPlace> by_branch;
+    std::map<Index, OriginSeq> furthest = {{Index(), OriginSeq()}};  // since that index
+  };
+  std::map<std::pair<std::uint32_t, OriginId>, Cursors> cursors_;
+};
+
+}  // namespace quorate::sim
