@@ -146,6 +146,7 @@ void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drai
 // The cursor of a fallback log has one holder, which moves it to its own branch. Holders that share one would never agree.
 void LateDrain::OnFork(ReplicaContext& context, const LateLogId& id, Drain& drain,
                        const OriginPlace& place) {
+  SOMETIMES(true, "late.fork_found");
   Cursor& cursor = drain.cursors[id];
   cursor.place = place;
   if (drain.window.id == id) drain.Restart();
@@ -218,6 +219,8 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
 void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, LatePage page) {
   Window& window = drain.window;
   const Cursor& cursor = drain.cursors.at(window.id);
+  SOMETIMES(page.lost > 0, "late.gap_skipped");
+  SOMETIMES(true, "late.page_sent");
   std::size_t writes = 1;
   for (const OriginEntry& entry : page.entries)
     writes += std::max<std::size_t>(CountWrites(entry), 1);
