@@ -47,13 +47,18 @@ bool MayEnter(Session& call, GroupId group) {
   return false;
 }
 
+// A login's pin is not checked here: some clients ignore a failed AUTH or SELECT, and would continue unpinned.
 std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
-  return call.node().service.Select(call.id(),
-                                    {group, mode, call.connection().scope().reads_stale});
+  const service::Scope scope{group, mode ? mode : call.state().login_mode,
+                             call.connection().scope().reads_stale};
+  if (mode) return call.node().service.Select(call.id(), scope);
+  call.node().service.SetScope(call.id(), scope);
+  return std::nullopt;
 }
 
 // "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
-// namespace. false: it has replied with an error, or the command will run again once the password is verified
+// namespace. "ann@carts~strong" also pins the connection to that mode.
+// false: it has replied with an error, or the command will run again once the password is verified
 // or the catalogue is up to date.
 bool LogIn(Session& call, std::string_view name, std::string_view password) {
   const NodeContext& node = call.node();
@@ -79,8 +84,15 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
   if (at != std::string_view::npos) {
     if (IsInTransaction(call) && !call.IsOtherUser(user.get()))
       return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
-    group = text::FindNamespace(call, name.substr(at + 1));
+    const std::string_view target = name.substr(at + 1);
+    const std::size_t pin = target.find('~');
+    const bool is_pinned = pin != std::string_view::npos;
+    const auto mode = is_pinned ? text::ParseMode(target.substr(pin + 1)) : std::nullopt;
+    if (is_pinned && !mode)
+      return refuse("ERR invalid mode in the user name: expected ~strong or ~eventual");
+    group = text::FindNamespace(call, target.substr(0, pin));
     if (!group || !MayEnter(call, *group)) return false;
+    call.state().login_mode = mode;
   }
   call.SetUser(std::move(user));
   if (group) Enter(call, *group);

@@ -34,7 +34,7 @@ constexpr CommandInfo kCommands[] = {
      "Appends to the value of a key and returns the new length.", nullptr, TranslateAppend},
     {"auth", -2, kStranger, kNoKeys, "[user] password",
      "Authenticates the connection. A user name of the form user@namespace also selects that "
-     "namespace. A login as another user ends all that the previous one had opened.",
+     "namespace, and user@namespace~strong pins the connection to strong mode. A login as another user ends all that the previous one had opened.",
      RunAuth},
     {"backup.age", 2, kAdmin, kNoKeys, "page",
      "Takes a page of leases with their ages in place of their TTLs, and ages them by that much. "
