@@ -45,6 +45,8 @@ constexpr HelpTopic kTopics[] = {
      "  --phases N   number of phases; they alternate between strong and eventual mode\n"
      "  --seconds N  duration of each phase after its mode switch\n"
      "  --clients N  number of concurrent clients (default 8)\n"
+     "  --outages N  final rounds (default 1) of a switch without a member and of fallback, with\n"
+     "               kills; each write must be visible, overwritten or listed\n"
      "  --seed N     random seed of the faults\n"
      "  --damage     damage one random file at a time instead, and wait for its repair\n"
      "  --dir, --nodes, --port, --program   as for `dev up`; ports start at 7501",

@@ -9,6 +9,7 @@
 #include "tools/cli/show.h"
 #include "tools/cli/verbs.h"
 #include "tools/cli/verify.h"
+#include "tools/cli/verify_outages.h"
 
 namespace quorate::cli {
 
@@ -19,6 +20,7 @@ int RunVerify(Args args, Form form) {
   settings.clients = args.Number("--clients", settings.clients);
   settings.seed = static_cast<std::uint64_t>(args.Number("--seed", 1));
   settings.damages_files = args.Has("--damage");
+  settings.outages = args.Number("--outages", settings.damages_files ? 0 : settings.outages);
   const Wanted wanted = TakeWanted(args, "quorate-verify");
   args.End();
   if (settings.phases < 1 || settings.seconds < 1 || settings.clients < 1)
@@ -33,7 +35,8 @@ int RunVerify(Args args, Form form) {
     throw Usage(wanted.folder + " already exists; choose another --dir, or delete it");
   HearInterrupts();
   DevCluster cluster = BringUp(wanted, 7501);
-  const absl::StatusOr<int> broken = Verify(cluster, settings, form);
+  absl::StatusOr<int> broken = Verify(cluster, settings, form);
+  if (broken.ok() && *broken == 0) broken = VerifyOutages(cluster, settings, form);
   BringDown(cluster);
   if (absl::IsCancelled(broken.status())) {
     std::filesystem::remove_all(cluster.folder(), error);
