@@ -70,6 +70,7 @@ engine_batches = {
     'health/catch_up.cc',
     'health/free_space.cc',
     'health/health_monitor.cc',
+  'health/late_summary.cc',
     'health/route.cc',
     'host/durability_gate.cc',
     'host/entry_loads.cc',

@@ -65,6 +65,7 @@ class NodeView {
   virtual std::optional<EraFigures> FiguresOf(GroupId group) const = 0;
   // Also nullopt unless this node leads the group.
   virtual std::optional<SwitchOutlook> OutlookOf(GroupId group) const = 0;
+  virtual LateSummary LateOf(GroupId group) const = 0;
   virtual Route RouteOf(GroupId group) const = 0;
   // nullptr: this node's replica is ready.
   virtual const char* WhyNotReady(GroupId group) const = 0;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 #include "engine/api/alarm.h"
+#include "engine/api/late_summary.h"
 #include "engine/base/time.h"
 #include "engine/catalogue_command.h"
 #include "engine/kv/reply.h"

@@ -196,6 +196,44 @@ AlarmCases FindUnreplicatedWrites(const Observed& seen) {
                              bytes.limit >> 10, " KiB"));
 }
 
+// A case for each namespace of which `describe` returns a detail.
+AlarmCases OfLateWrites(const Observed& seen, std::string (*describe)(const LateSummary&)) {
+  AlarmCases cases;
+  for (const auto& [group, raft] : seen.replica.groups()) {
+    if (raft.late().empty()) continue;
+    std::string detail = describe(SummarizeLate(seen.replica, group));
+    if (!detail.empty()) cases.push_back({.group = group, .detail = std::move(detail)});
+  }
+  return cases;
+}
+
+AlarmCases FindActiveFallback(const Observed& seen) {
+  return OfLateWrites(seen, [](const LateSummary& late) {
+    if (late.fallback.phase == FallbackPhase::kOff) return std::string();
+    return absl::StrCat(FallbackPhaseName(late.fallback.phase),
+                        "; keys written: ", late.fallback.overlay_keys);
+  });
+}
+
+AlarmCases FindFillingFallback(const Observed& seen) {
+  const std::size_t used = seen.replica.fallback().bytes();
+  const std::size_t limit = seen.replica.options().max_fallback_bytes;
+  if (used <= limit / 2) return {};
+  return OnNode(true, absl::StrCat(used >> 10, " of ", limit >> 10, " KiB are used"));
+}
+
+AlarmCases FindOwedWrites(const Observed& seen) {
+  return OfLateWrites(seen, [](const LateSummary& late) {
+    return late.owed_by.empty() ? "" : absl::StrCat("by ", ListOfNodes(late.owed_by));
+  });
+}
+
+AlarmCases FindListedWrites(const Observed& seen) {
+  return OfLateWrites(seen, [](const LateSummary& late) {
+    return late.list_records == 0 ? "" : absl::StrCat(late.list_records, " in the list");
+  });
+}
+
 AlarmCases FindFutureTimestamps(const Observed& seen) {
   AlarmCases cases;
   for (const auto& one : seen.replica.groups()) {
@@ -326,6 +364,18 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"unreplicated_writes", kOnlyWarns, FindUnreplicatedWrites,
      "reconnect this node to a majority, or enlarge the disks of all members"},
+
+    {"fallback_active", kOnlyWarns, FindActiveFallback,
+     "restore the quorum, and keep this node's disk: it has the only copy of its writes"},
+
+    {"fallback_filling", kOnlyWarns, FindFillingFallback,
+     "restore the quorum before this node refuses writes, or move clients to another node"},
+
+    {"late_writes_owed", kOnlyWarns, FindOwedWrites,
+     "reconnect that member, or remove it with --lost if its disk is permanently lost"},
+
+    {"late_writes_listed", kOnlyWarns, FindListedWrites,
+     "review them with quorate ns conflicts --late, then remove them with --clear"},
 
     {"future_timestamps", kStallsNode, FindFutureTimestamps,
      "correct the clock; then wait, or switch the namespace to strong and back with quorate ns "

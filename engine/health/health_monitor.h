@@ -14,6 +14,7 @@
 namespace quorate {
 
 ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
+LateSummary SummarizeLate(const Replica& replica, GroupId group);
 // How far the HLC of an eventual namespace is ahead of cluster time; nullopt: not so far that writes are refused.
 std::optional<Duration> TimestampLead(const Replica& replica, GroupId group, Now now);
 

@@ -145,6 +145,7 @@ class HostView final : public NodeView {
   std::optional<SwitchOutlook> OutlookOf(GroupId group) const override {
     return replica_.Outlook(now_, group);
   }
+  LateSummary LateOf(GroupId group) const override { return SummarizeLate(replica_, group); }
   Route RouteOf(GroupId group) const override {
     return quorate::RouteOf(replica_, host_.health(), group, now_.mono);
   }

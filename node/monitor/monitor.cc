@@ -10,6 +10,7 @@ Monitor::Monitor(const Settings& settings, Journal& journal)
       groups_(settings.engine.election_timeout_min),
       health_log_(journal),
       switches_(journal),
+      late_events_(journal),
       transfers_(journal),
       requests_(journal, groups_, settings.slow_request),
       loop_(journal) {}
@@ -65,6 +66,7 @@ void Monitor::Look(const Replica& replica, const Raft& raft) {
 
 void Monitor::EndIteration(const Replica& replica, MonoTime now) {
   requests_.EndIteration(replica, now);
+  late_events_.Look(replica, now);
   if (now >= sweep_at_) {
     sweep_at_ = now + Seconds(1);
     groups_.ForgetDropped(replica);

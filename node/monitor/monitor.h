@@ -4,6 +4,7 @@
 #pragma once
 #include "engine/ports.h"
 #include "node/group_watch.h"
+#include "node/monitor/late_events.h"
 #include "node/monitor/loop_watch.h"
 #include "node/monitor/request_watch.h"
 #include "node/monitor/switch_log.h"
@@ -44,6 +45,7 @@ class Monitor final : public StepWatch {
   GroupWatch groups_;
   HealthLog health_log_;
   SwitchLog switches_;
+  LateEvents late_events_;
   TransferWatch transfers_;
   RequestWatch requests_;
   LoopWatch loop_;

@@ -69,6 +69,46 @@ void WriteTransferMetrics(const TransferWatch& transfers, Page& page) {
   for (const auto& [label, counts] : directions) page.Add(label, counts.bytes);
 }
 
+void WriteLateMetrics(const NodeContext& node, Page& page) {
+  std::vector<std::pair<std::string, LateSummary>> used;
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    LateSummary late = node.view.LateOf(group);
+    if (late.is_used) used.emplace_back(Label("namespace", name), std::move(late));
+  }
+  page.Begin("namespace_fallback_allowed", "gauge",
+             "1 if the namespace allows fallback. This and the other metrics of fallback and late "
+             "writes omit namespaces that have never used either.");
+  for (const auto& [label, late] : used) page.Add(label, late.allows_fallback ? 1 : 0);
+  page.Begin("namespace_fallback_active", "gauge",
+             "1 while this node serves the namespace without a quorum.");
+  for (const auto& [label, late] : used)
+    page.Add(label, late.fallback.phase == FallbackPhase::kActive ? 1 : 0);
+  page.Begin("namespace_fallback_bytes", "gauge",
+             "Memory of this node's undecided fallback writes.");
+  for (const auto& [label, late] : used) page.Add(label, late.fallback.overlay_bytes);
+  page.Begin("namespace_late_owing_members", "gauge", "Members that may still hold late writes.");
+  for (const auto& [label, late] : used) page.Add(label, late.owed_by.size());
+  page.Begin("namespace_late_pending_entries", "gauge",
+             "Log entries with late writes that this node has yet to deliver.");
+  for (const auto& [label, late] : used) page.Add(label, late.pending_entries);
+  page.Begin("namespace_late_applied_total", "counter", "Late writes that were applied.");
+  for (const auto& [label, late] : used) page.Add(label, late.applied_total);
+  page.Begin("namespace_late_listed_total", "counter", "Writes that were added to the late list.");
+  for (const auto& [label, late] : used) page.Add(label, late.listed_total);
+  page.Begin("namespace_late_unreadable_entries_total", "counter",
+             "Log entries with late writes that were lost to damage.");
+  for (const auto& [label, late] : used) page.Add(label, late.unreadable_total);
+  page.Begin("namespace_late_list_records", "gauge", "Writes in the late list.");
+  for (const auto& [label, late] : used) page.Add(label, late.list_records);
+  page.Begin(
+      "namespace_late_list_bytes", "gauge",
+      "Size of the late list. Above 256 MiB it blocks fallback and switches without a member.");
+  for (const auto& [label, late] : used) page.Add(label, late.list_bytes);
+  page.Begin("fallback_limit_bytes", "gauge",
+             "Limit on the memory of fallback writes, in all namespaces together.");
+  page.Add("", node.settings.engine.max_fallback_bytes);
+}
+
 }  // namespace
 
 void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, const Gauges& gauges,
@@ -78,6 +118,7 @@ void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, const 
   WriteResourceMetrics(gauges, page);
   WriteLoopMetrics(monitor.loop(), page);
   WriteTransferMetrics(monitor.transfers(), page);
+  WriteLateMetrics(node, page);
   page.Begin("ready", "gauge", "1 if /readyz returns 200.");
   page.Add("", IsReady(node) ? 1 : 0);
   page.Begin("namespace_ready", "gauge",

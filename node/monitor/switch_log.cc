@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/api/late_summary.h"
+
 namespace quorate {
 
 void SwitchLog::Look(const Replica& replica, const Raft& raft, MonoTime now) {
@@ -25,7 +27,9 @@ void SwitchLog::LogChange(const std::string& name, const ModeState& mode, MonoTi
                           Seen& seen) {
   const auto ms_since = [now](MonoTime time) { return (now - std::min(time, now)).ns / 1'000'000; };
   if (mode.phase == Phase::kPredrain) {
-    journal_.Say("switch.started", {{"namespace", name}, {"epoch", mode.epoch}});
+    journal_.Say(
+        "switch.started",
+        {{"namespace", name}, {"epoch", mode.epoch}, {"without", NodeIdsText(mode.absent)}});
   } else if (mode.phase != Phase::kSteady) {
     journal_.Say("switch.fenced", {{"namespace", name}, {"epoch", mode.epoch}});
   } else if (mode.given_up == GivenUp::kNot) {
