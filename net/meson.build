@@ -37,6 +37,7 @@ commands_lib = static_library(
   'api/health.cc',
   'api/history.cc',
   'api/namespaces.cc',
+  'api/outages.cc',
   'api/readiness.cc',
   'api/scrub.cc',
   'api/secrets.cc',

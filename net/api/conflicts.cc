@@ -11,15 +11,16 @@
 namespace quorate::api {
 
 std::uint64_t Conflicts::TimeOf(const ConflictWrite& write) const {
-  return clock.ToCalendar(MillisOf(Stamp(write.version.ord)));
+  return write.is_strong ? 0 : clock.ToCalendar(MillisOf(Stamp(write.version.ord)));
 }
 
-Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor) {
+Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor,
+                                             ConflictKinds kinds) {
   // It is sent to every member. A real one is a key and a version, in hex.
   constexpr std::size_t kMaxCursorBytes = std::size_t{16} << 10;
   if (cursor.size() > kMaxCursorBytes) return GenericError("invalid cursor: it is too long");
   const std::string text(cursor);
-  ConflictQuery query;
+  ConflictQuery query{.is_late_only = kinds == ConflictKinds::kLateOnly};
   if (absl::EqualsIgnoreCase(text, "latest")) {
     query.is_latest = true;
   } else if (text.size() % 2 == 0 && std::ranges::all_of(text, absl::ascii_isxdigit)) {
@@ -53,7 +54,7 @@ void WriteConflictWrite(const api::Conflicts& conflicts, const ConflictWrite& wr
   out.Map(4);
   WriteField("time_ms", conflicts.TimeOf(write), out);
   WriteField("node", write.node.value(), out);
-  WriteField("origin", write.version.origin, out);
+  WriteField("origin", write.is_strong ? 0 : write.version.origin, out);
   WriteField("operation", write.is_delete ? "delete" : "put", out);
 }
 
@@ -69,8 +70,8 @@ void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
   std::uint64_t count = report.records.size();
   for (const ConflictReport::Member& member : report.members)
     count = std::max({count, member.counted, member.kept + member.dropped});
-  out.Map(6);
-  WriteField("conflicts", count, out);
+  out.Map(8);
+  WriteField("conflicts", std::max(count, report.late_listed - report.late_cleared), out);
   out.Bulk("lost");
   out.Array(static_cast<std::size_t>(std::ranges::count_if(
       report.records, [](const Conflict& record) { return record.value.has_value(); })));
@@ -84,13 +85,17 @@ void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
   out.Bulk("records");
   out.Array(report.records.size());
   for (const Conflict& record : report.records) {
-    out.Map(4);
+    const bool is_late = record.late != LateReason::kNotLate;
+    out.Map(is_late ? 6 : 4);
     WriteField("key", record.key, out);
     out.Bulk("loser");
     WriteConflictWrite(conflicts, record.loser, out);
     out.Bulk("winner");
     WriteConflictWrite(conflicts, record.winner, out);
     WriteBulkOrNull("value", record.value, out);
+    if (!is_late) continue;
+    WriteField("late", NameOf(record.late), out);
+    WriteField("expires_ms", conflicts.clock.ToCalendar(record.expiry_ms), out);
   }
   out.Bulk("members");
   out.Array(report.members.size());
@@ -103,16 +108,27 @@ void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
   out.Bulk("missing");
   out.Array(report.missing.size());
   for (const NodeId node : report.missing) out.Integer(node.value());
+  WriteField("late_listed", report.late_listed, out);
+  WriteField("late_cleared", report.late_cleared, out);
+}
+
+void ListRecords(Call& call, Arguments arguments, api::ConflictKinds kinds) {
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  const std::string_view cursor = arguments.size() == 2 ? arguments[1] : "";
+  if (auto operation = ValueOrFail(call, api::ListConflicts(*group, cursor, kinds)))
+    Run(call, *std::move(operation), WriteConflicts);
 }
 
 }  // namespace
 
 void ListConflicts(Call& call, Arguments arguments) {
-  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
-  if (!group) return;
-  const std::string_view cursor = arguments.size() == 2 ? arguments[1] : "";
-  if (auto operation = ValueOrFail(call, api::ListConflicts(*group, cursor)))
-    Run(call, *std::move(operation), WriteConflicts);
+  ListRecords(call, arguments, api::ConflictKinds::kAll);
+}
+
+void ListLateWrites(Call& call, Arguments arguments) {
+  if (arguments.size() > 2) return call.Fail(GenericError("syntax error: NS.LATE name [from]"));
+  ListRecords(call, arguments, api::ConflictKinds::kLateOnly);
 }
 
 }  // namespace quorate::text

@@ -12,11 +12,13 @@ struct Conflicts {
   ConflictReport report;  // `next` is a cursor
   TxnClock clock;
 
-  // In milliseconds since 1970.
+  // In milliseconds since 1970; 0 for a strong write.
   std::uint64_t TimeOf(const ConflictWrite& write) const;
 };
 
+enum class ConflictKinds : std::uint8_t { kAll, kLateOnly };
 // `cursor`: empty for the first page, the `next` of a page, or "latest" for the last page.
-Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor);
+Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor,
+                                             ConflictKinds kinds);
 
 }  // namespace quorate::api

@@ -9,14 +9,9 @@
 namespace quorate::text {
 namespace {
 
-void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter& out) {
-  out.Bulk(name);
-  out.Array(nodes.size());
-  for (const NodeId node : nodes) out.Integer(node.value());
-}
-
-// Whether every other member lacks more of this replica's eventual writes than those in flight.
+// Whether every other member lacks more of this replica's eventual writes than those in flight, or it holds late writes.
 bool HoldsUnreplicatedWrites(const NodeContext& node, GroupId group) {
+  if (node.view.LateOf(group).pending_entries > 0) return true;
   const std::optional<EraFigures> figures = node.view.FiguresOf(group);
   return figures && figures->members.size() > 1 &&
          std::all_of(figures->members.begin(), figures->members.end(), [&](const MemberLag& lag) {

@@ -44,7 +44,6 @@ inline bool IsUnknown(const Expected<GroupId>& found) {
 Namespace NamespaceOf(const NodeContext& node, GroupId group);
 std::vector<Namespace> ListNamespaces(const NodeContext& node);
 Operation<Inspection> Inspect(GroupId group);
-Operation<SwitchReply> SwitchMode(GroupId group, Mode mode, std::optional<std::uint32_t> epoch);
 Operation<QuotaReply> SetQuota(GroupId group, Quota quota);
 // This node's replica, unless it is being repaired.
 Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group);

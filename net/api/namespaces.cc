@@ -21,10 +21,6 @@ Operation<Inspection> Inspect(GroupId group) {
   return {service::InspectNamespace{group}, BodyOf<Inspection>};
 }
 
-Operation<SwitchReply> SwitchMode(GroupId group, Mode mode, std::optional<std::uint32_t> epoch) {
-  return {service::SwitchNamespace{group, mode, epoch}, BodyOf<SwitchReply>};
-}
-
 Operation<QuotaReply> SetQuota(GroupId group, Quota quota) {
   return {service::LimitNamespace{group, quota}, BodyOf<QuotaReply>};
 }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/txn.h"
+#include "net/api/outages.h"
 #include "net/api/readiness.h"
 
 namespace quorate::text {
@@ -12,7 +13,9 @@ namespace {
 
 constexpr const char* kInvalidMode = "invalid mode: expected strong or eventual";
 constexpr const char* kSwitchSyntax =
-    "syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n]";
+    "syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n] [WITHOUT node,...] [FORCE]";
+constexpr const char* kFallbackSyntax =
+    "syntax error: NS.FALLBACK name ALLOW [AFTER ms] | DENY | START [CHECK]";
 constexpr const char* kQuotaSyntax =
     "syntax error: NS.QUOTA name [rows bytes], where 0 means unlimited";
 constexpr const char* kHistorySyntax =
@@ -25,6 +28,17 @@ NodeId NodeOf(std::string_view word) {
   const auto parsed = std::from_chars(word.data(), word.data() + word.size(), number);
   const bool good = parsed.ec == std::errc() && parsed.ptr == word.data() + word.size();
   return good ? NodeId(number) : NodeId();
+}
+
+// "3,4". What is not a node ID is added as 0.
+void AddAbsentees(std::string_view list, NodeSet& absent) {
+  for (std::size_t count = 0; count < api::kMaxAbsentees; ++count) {
+    const std::size_t comma = list.find(',');
+    Insert(absent, NodeOf(list.substr(0, comma)));
+    if (comma == std::string_view::npos) return;
+    list.remove_prefix(comma + 1);
+  }
+  Insert(absent, NodeId());
 }
 
 void WriteNamespaceId(GroupId group, ValueWriter& out) { out.Integer(group.value()); }
@@ -53,11 +67,40 @@ void WriteFigures(const EraFigures& figures, ValueWriter& out) {
   }
 }
 
+void WriteLateField(const LateSummary& late, ValueWriter& out) {
+  out.Bulk("late_writes");
+  out.Map(8);
+  WriteNodesField("owed_by", late.owed_by, out);
+  WriteField("pending_entries", late.pending_entries, out);
+  WriteField("pending_bytes", late.pending_bytes, out);
+  WriteField("list_records", late.list_records, out);
+  WriteField("list_bytes", late.list_bytes, out);
+  WriteField("applied_total", late.applied_total, out);
+  WriteField("listed_total", late.listed_total, out);
+  WriteField("unreadable_entries", late.unreadable_total, out);
+}
+
+void WriteFallbackField(const LateSummary& late, ValueWriter& out) {
+  out.Bulk("fallback");
+  out.Map(6);
+  WriteField("allowed", late.allows_fallback, out);
+  WriteField("after_ms", late.fallback_after_ms, out);
+  WriteField("state", FallbackPhaseName(late.fallback.phase), out);
+  WriteField("keys", late.fallback.overlay_keys, out);
+  WriteField("bytes", late.fallback.overlay_bytes, out);
+  WriteField("warning", api::kFallbackWarning, out);
+}
+
 void WriteInspection(const NodeContext& node, GroupId group, const Inspection& seen,
                      ValueWriter& out) {
   const SwitchOutlook& outlook = seen.outlook;
   const bool is_restoring = node.view.IsRestoring(group);
-  out.Map(11U + (seen.figures ? 1U : 0U) + (is_restoring ? 1U : 0U));
+  const LateSummary late = api::LateSummaryOf(node, group, seen);
+  const std::string advice = api::SwitchAdvice(node, seen);
+  const bool optional_fields[] = {
+      seen.figures.has_value(), is_restoring, !outlook.now.absent.empty(),
+      !advice.empty(),          late.is_used, late.involves_fallback()};
+  out.Map(11 + static_cast<std::size_t>(std::ranges::count(optional_fields, true)));
   WriteField("name", NameOfSpace(node, group), out);
   WriteField("id", group.value(), out);
   WriteField("mode", NameOf(outlook.now.mode), out);
@@ -71,6 +114,10 @@ void WriteInspection(const NodeContext& node, GroupId group, const Inspection& s
   WriteField("pause_round_trips", outlook.round_trips, out);
   WriteField("pause_entries_to_fetch", outlook.to_fetch, out);
   if (is_restoring) WriteField("restoring", 1, out);
+  if (!outlook.now.absent.empty()) WriteNodesField("without", outlook.now.absent, out);
+  if (!advice.empty()) WriteField("switch_advice", advice, out);
+  if (late.is_used) WriteLateField(late, out);
+  if (late.involves_fallback()) WriteFallbackField(late, out);
   if (!seen.figures) return;
   out.Bulk("replicas");
   WriteFigures(*seen.figures, out);
@@ -149,6 +196,7 @@ void Inspect(Call& call, Arguments arguments) {
 }
 
 void SwitchMode(Call& call, Arguments arguments) {
+  service::SwitchNamespace request;
   bool only_check = false;
   std::optional<std::string_view> given_epoch;
   for (std::size_t i = 2; i < arguments.size(); ++i) {
@@ -156,25 +204,33 @@ void SwitchMode(Call& call, Arguments arguments) {
       only_check = true;
     } else if (Is(arguments[i], "EPOCH") && i + 1 < arguments.size()) {
       given_epoch = arguments[++i];
+    } else if (Is(arguments[i], "WITHOUT") && i + 1 < arguments.size() && request.absent.empty()) {
+      AddAbsentees(arguments[++i], request.absent);
+    } else if (Is(arguments[i], "FORCE")) {
+      request.force = true;
     } else {
       return call.Fail(GenericError(kSwitchSyntax));
     }
   }
   const std::optional<Mode> mode = ParseMode(arguments[1]);
   if (!mode) return call.Fail(GenericError(kInvalidMode));
-  std::optional<std::uint32_t> epoch;
+  request.mode = *mode;
   if (given_epoch) {
     const std::optional<std::int64_t> number = ParseInteger(*given_epoch);
     if (!number) return call.Fail(GenericError(kSwitchSyntax));
     if (!std::in_range<std::uint32_t>(*number))
       return call.Fail(
           GenericError("EPOCH is out of range: expected a number from 0 to 4294967295"));
-    epoch = static_cast<std::uint32_t>(*number);
+    request.epoch = static_cast<std::uint32_t>(*number);
   }
-  if (only_check) return Inspect(call, arguments);
+  if (const auto error = api::SwitchOptionsError(call.node(), request)) return call.Fail(*error);
   const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
   if (!group) return;
-  Run(call, api::SwitchMode(*group, *mode, epoch),
+  request.group = *group;
+  if (only_check)
+    return Run(call, api::CheckSwitch(request),
+               std::bind_front(WriteInspection, std::cref(call.node()), *group));
+  Run(call, api::SwitchMode(request),
       [&call, id = *group](const SwitchReply& reply, ValueWriter& out) {
         if (reply.status != SwitchStatus::kOtherEpoch)
           return out.Simple(reply.status == SwitchStatus::kSwitched ? "OK" : "STARTED");
@@ -183,6 +239,54 @@ void SwitchMode(Call& call, Arguments arguments) {
                          " mode=", NameOf(reply.now.mode));
         call.WriteError({ErrorCode::kWrongEpoch, text}, out);
       });
+}
+
+void ChangeFallback(Call& call, Arguments arguments) {
+  api::FallbackOrder order;
+  if (Is(arguments[1], "ALLOW")) {
+    order.action = api::FallbackAction::kAllow;
+  } else if (Is(arguments[1], "START")) {
+    order.action = api::FallbackAction::kStart;
+  } else if (!Is(arguments[1], "DENY")) {
+    return call.Fail(GenericError(kFallbackSyntax));
+  }
+  api::RunKind run = api::RunKind::kReal;
+  for (std::size_t i = 2; i < arguments.size(); ++i) {
+    if (Is(arguments[i], "CHECK")) {
+      run = api::RunKind::kDry;
+    } else if (Is(arguments[i], "AFTER") && i + 1 < arguments.size()) {
+      order.after_ms = static_cast<std::uint64_t>(ParseInteger(arguments[++i]).value_or(0));
+    } else {
+      return call.Fail(GenericError(kFallbackSyntax));
+    }
+  }
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  order.group = *group;
+  auto change = ValueOrFail(call, api::ChangeFallback(call.node(), order, run));
+  if (!change) return;
+  Run(call, *std::move(change), [&call](const std::string& warning, ValueWriter& out) {
+    out.Map(2);
+    WriteField("node", call.node().view.self().value(), out);
+    WriteField("warning", warning, out);
+  });
+}
+
+void ClearLateWrites(Call& call, Arguments arguments) {
+  const std::int64_t listed = ParseInteger(arguments[1]).value_or(-1);
+  const bool only_checks = arguments.size() == 3 && Is(arguments[2], "CHECK");
+  if (listed < 0 || (arguments.size() > 2 && !only_checks))
+    return call.Fail(
+        GenericError("syntax error: NS.LATE.CLEAR name listed [CHECK], with late_listed of the "
+                     "list's first page"));
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  auto clear = api::ClearLateWrites(call.node(), *group, static_cast<std::uint64_t>(listed),
+                                    only_checks ? api::RunKind::kDry : api::RunKind::kReal);
+  if (!clear.ok()) return call.Fail(clear.error());
+  Run(call, std::move(*clear), [](std::uint64_t records, ValueWriter& out) {
+    out.Integer(static_cast<std::int64_t>(records));
+  });
 }
 
 void ShowOrSetQuota(Call& call, Arguments arguments) {

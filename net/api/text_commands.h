@@ -47,6 +47,11 @@ void WriteField(const char* name, std::integral auto value, ValueWriter& out) {
   out.Bulk(name);
   out.Integer(static_cast<std::int64_t>(value));
 }
+inline void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter& out) {
+  out.Bulk(name);
+  out.Array(nodes.size());
+  for (const NodeId node : nodes) out.Integer(node.value());
+}
 
 std::optional<Mode> ParseMode(std::string_view word);
 // nullopt: it has replied with an error, or the command will run again (`Call::AwaitCatalogue`).
@@ -62,6 +67,9 @@ void SwitchMode(Call& call, Arguments arguments);
 void ShowOrSetQuota(Call& call, Arguments arguments);
 void ShowOrSetHistory(Call& call, Arguments arguments);
 void ListConflicts(Call& call, Arguments arguments);
+void ListLateWrites(Call& call, Arguments arguments);
+void ClearLateWrites(Call& call, Arguments arguments);
+void ChangeFallback(Call& call, Arguments arguments);
 void DescribeCluster(Call& call, Arguments arguments);
 void ListMembers(Call& call, Arguments arguments);
 // health.cc: this node's part of the cluster's health; `quorate health` combines those of all members.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "net/api/conflicts.h"
 #include "net/api/management.h"
+#include "net/api/outages.h"
 #include "net/api/readiness.h"
 #include "net/grpc/native_values.h"
 #include "net/grpc/requests.h"
@@ -136,6 +137,7 @@ v1::SwitchStatus SwitchStatusOf(const Inspection& seen) {
   if (now.given_up != GivenUp::kNot)
     FillBlocker(now.given_up, now.blocked_by, *status.mutable_last_abort());
   status.set_entries_to_fetch(seen.outlook.to_fetch);
+  for (const NodeId node : now.absent) status.add_without(node.value());
   return status;
 }
 
@@ -160,6 +162,26 @@ void FillReplica(const StateSummary& summary, v1::NamespaceStatus& out) {
   history.set_leases(state->leases);
 }
 
+void FillLate(const LateSummary& late, v1::NamespaceStatus& out) {
+  if (!late.is_used) return;
+  v1::LateWrites& writes = *out.mutable_late_writes();
+  for (const NodeId node : late.owed_by) writes.add_owed_by(node.value());
+  writes.set_pending_entries(late.pending_entries);
+  writes.set_pending_bytes(late.pending_bytes);
+  writes.set_list_records(late.list_records);
+  writes.set_list_bytes(late.list_bytes);
+  writes.set_applied_total(late.applied_total);
+  writes.set_listed_total(late.listed_total);
+  writes.set_unreadable_entries(late.unreadable_total);
+  if (!late.involves_fallback()) return;
+  v1::FallbackStatus& fallback = *out.mutable_fallback();
+  fallback.set_allowed(late.allows_fallback);
+  fallback.set_after_ms(late.fallback_after_ms);
+  fallback.set_state(FallbackPhaseName(late.fallback.phase));
+  fallback.set_keys(late.fallback.overlay_keys);
+  fallback.set_bytes(late.fallback.overlay_bytes);
+}
+
 void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
   Inspect(rpc, [&rpc](GroupId group, const Inspection& seen) {
     v1::NamespaceStatus status;
@@ -168,19 +190,26 @@ void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
     *status.mutable_switch_status() = SwitchStatusOf(seen);
     if (const std::optional<StateSummary> summary = rpc.node().view.StateOf(group))
       FillReplica(*summary, status);
+    FillLate(api::LateSummaryOf(rpc.node(), group, seen), status);
     rpc.Reply(status);
   });
 }
 
+void ReplyToCheck(Rpc& rpc, const Inspection& seen) {
+  v1::SwitchStatus status = SwitchStatusOf(seen);
+  status.set_advice(api::SwitchAdvice(rpc.node(), seen));
+  rpc.Reply(status);
+}
+
 void HandleCheckSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
-  Inspect(rpc, [&rpc](GroupId, const Inspection& seen) { rpc.Reply(SwitchStatusOf(seen)); });
+  Inspect(rpc, [&rpc](GroupId, const Inspection& seen) { ReplyToCheck(rpc, seen); });
 }
 
 v1::ConflictsResponse ConflictsMessage(const api::Conflicts& conflicts) {
   const auto fill = [&conflicts](const ConflictWrite& write, v1::ConflictsResponse::Write& out) {
     out.set_time_ms(conflicts.TimeOf(write));
     out.set_node(write.node.value());
-    out.set_origin(write.version.origin);
+    out.set_origin(write.is_strong ? 0 : write.version.origin);
     out.set_is_delete(write.is_delete);
   };
   v1::ConflictsResponse response;
@@ -190,7 +219,11 @@ v1::ConflictsResponse ConflictsMessage(const api::Conflicts& conflicts) {
     fill(record.loser, *out.mutable_loser());
     if (record.winner.version != Version{}) fill(record.winner, *out.mutable_winner());
     if (record.value) out.set_value(*record.value);
+    if (record.late != LateReason::kNotLate) out.set_late(NameOf(record.late));
+    out.set_expires_at_ms(conflicts.clock.ToCalendar(record.expiry_ms));
   }
+  response.set_late_listed(conflicts.report.late_listed);
+  response.set_late_cleared(conflicts.report.late_cleared);
   response.set_next(conflicts.report.next.value_or(""));
   for (const ConflictReport::Member& member : conflicts.report.members) {
     v1::ConflictsResponse::Totals& out = *response.add_members();
@@ -205,10 +238,48 @@ v1::ConflictsResponse ConflictsMessage(const api::Conflicts& conflicts) {
 void HandleConflicts(Rpc& rpc, const v1::ConflictsRequest& request) {
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
-  auto list = api::ListConflicts(*group, request.cursor());
+  auto list = api::ListConflicts(
+      *group, request.cursor(),
+      request.late_only() ? api::ConflictKinds::kLateOnly : api::ConflictKinds::kAll);
   if (!list.ok()) return rpc.Fail(list.error());
   RunOperation(rpc, std::move(*list),
                [&rpc](const api::Conflicts& conflicts) { rpc.Reply(ConflictsMessage(conflicts)); });
+}
+
+void HandleClearLateWrites(Rpc& rpc, const v1::ClearLateWritesRequest& request) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
+  auto clear = api::ClearLateWrites(rpc.node(), *group, request.listed(), run);
+  if (!clear.ok()) return rpc.Fail(clear.error());
+  RunOperation(rpc, std::move(*clear), [&rpc](std::uint64_t records) {
+    v1::ClearLateWritesResponse response;
+    response.set_records(records);
+    rpc.Reply(response);
+  });
+}
+
+void HandleFallback(Rpc& rpc, const v1::FallbackRequest& request) {
+  api::FallbackOrder order;
+  if (request.action() == v1::FallbackRequest::ALLOW) {
+    order.action = api::FallbackAction::kAllow;
+  } else if (request.action() == v1::FallbackRequest::START) {
+    order.action = api::FallbackAction::kStart;
+  } else if (request.action() != v1::FallbackRequest::DENY) {
+    return rpc.Fail(GenericError("action must be ALLOW, DENY or START"));
+  }
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  order.group = *group;
+  if (request.has_after_ms()) order.after_ms = request.after_ms();
+  const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
+  auto change = api::ChangeFallback(rpc.node(), order, run);
+  if (!change.ok()) return rpc.Fail(change.error());
+  RunOperation(rpc, std::move(*change), [&rpc](const std::string& warning) {
+    v1::FallbackResponse response;
+    response.set_warning(warning);
+    rpc.Reply(response);
+  });
 }
 
 void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
@@ -221,14 +292,34 @@ void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
   rpc.Reply(SwitchStatusOf({raft ? raft->leader : NodeId(), {reply.now}}));
 }
 
-void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
+// nullopt: as for `FindGroup`.
+std::optional<service::SwitchNamespace> SwitchOf(Rpc& rpc, const v1::StartSwitchRequest& request) {
   const std::optional<Mode> mode = ModeOf(request.mode());
-  if (!mode) return rpc.Fail(GenericError("mode must be STRONG or EVENTUAL"));
+  service::SwitchNamespace wanted{{}, mode.value_or(Mode::kStrong), {}, {}, request.force()};
+  if (request.has_epoch()) wanted.epoch = request.epoch();
+  for (const std::uint32_t node : request.without()) {
+    if (wanted.absent.size() <= api::kMaxAbsentees) Insert(wanted.absent, NodeId(node));
+  }
+  if (const std::optional<Error> error = mode ? api::SwitchOptionsError(rpc.node(), wanted)
+                                              : GenericError("mode must be STRONG or EVENTUAL")) {
+    rpc.Fail(*error);
+    return std::nullopt;
+  }
   const std::optional<GroupId> group = FindGroup(rpc);
-  if (!group) return;
-  const auto epoch = request.has_epoch() ? std::optional(request.epoch()) : std::nullopt;
-  RunOperation(rpc, api::SwitchMode(*group, *mode, epoch),
-               std::bind_front(ReplyToSwitch, std::ref(rpc), *group));
+  if (!group) return std::nullopt;
+  wanted.group = *group;
+  return wanted;
+}
+
+void HandlePlanSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
+  if (const auto wanted = SwitchOf(rpc, request))
+    RunOperation(rpc, api::CheckSwitch(*wanted), std::bind_front(ReplyToCheck, std::ref(rpc)));
+}
+
+void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
+  if (const auto wanted = SwitchOf(rpc, request))
+    RunOperation(rpc, api::SwitchMode(*wanted),
+                 std::bind_front(ReplyToSwitch, std::ref(rpc), wanted->group));
 }
 
 // It names the epoch of the switch, so it cannot turn a namespace that has just become strong back.
@@ -239,7 +330,7 @@ void AbortSwitch(Rpc& rpc, int attempts) {
       return rpc.Fail(
           {ErrorCode::kWrongMode, "the namespace is strong; there is no switch to abort"});
     if (now.phase == Phase::kSteady) return rpc.Reply(SwitchStatusOf(seen));
-    RunOperation(rpc, api::SwitchMode(group, Mode::kEventual, now.epoch),
+    RunOperation(rpc, api::SwitchMode({group, Mode::kEventual, now.epoch}),
                  [&rpc, group, attempts](const SwitchReply& reply) {
                    if (reply.status == SwitchStatus::kOtherEpoch && attempts > 1)
                      return AbortSwitch(rpc, attempts - 1);
@@ -344,6 +435,9 @@ std::vector<Method> NativeAdminMethods() {
           MethodOf<HandleConflicts>("quorate.v1.Namespaces.Conflicts", Access::kRead),
           MethodOf<HandleDrop>("quorate.v1.Namespaces.Drop", Access::kAdmin),
           MethodOf<HandleCheckSwitch>("quorate.v1.Namespaces.CheckSwitch", Access::kAdmin),
+          MethodOf<HandleClearLateWrites>("quorate.v1.Namespaces.ClearLateWrites", Access::kAdmin),
+          MethodOf<HandleFallback>("quorate.v1.Namespaces.Fallback", Access::kAdmin),
+          MethodOf<HandlePlanSwitch>("quorate.v1.Namespaces.PlanSwitch", Access::kAdmin),
           MethodOf<HandleStartSwitch>("quorate.v1.Namespaces.StartSwitch", Access::kAdmin),
           MethodOf<HandleFollowSwitch>("quorate.v1.Namespaces.FollowSwitch", Access::kAdmin),
           MethodOf<HandleAbortSwitch>("quorate.v1.Namespaces.AbortSwitch", Access::kAdmin),

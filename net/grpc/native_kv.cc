@@ -20,6 +20,7 @@ void Fill(const service::Result& result, v1::Header& out) {
   }
   if (const auto* const txn = std::get_if<TxnResult>(&result.body))
     out.set_revision(history::Signed(txn->revision));
+  out.set_fallback(result.outcome.by_fallback);
   out.set_token(std::string(service::TokenOf(result.outcome).bytes()));
 }
 

@@ -50,16 +50,18 @@ std::optional<AdminRoute> MemberRoute(std::string_view method, const std::string
 struct RouteArgument {
   const char* keyword = nullptr;
   const char* parameter = nullptr;
+  bool is_flag = false;  // only the keyword, if the parameter is 1
 };
 
 AdminRoute RouteTo(TextCommand command, const std::string& name, Access access,
                    std::vector<RouteArgument> wanted = {}) {
   return {access, name, [command, name, wanted = std::move(wanted)](Call& call, Parameters query) {
             std::vector<std::string> arguments = {name};
-            for (const auto& [keyword, parameter] : wanted) {
+            for (const auto& [keyword, parameter, is_flag] : wanted) {
+              if (is_flag && query(parameter) != "1") continue;
               if (keyword != nullptr && parameter != nullptr && query(parameter).empty()) continue;
               if (keyword != nullptr) arguments.emplace_back(keyword);
-              if (parameter != nullptr) arguments.push_back(query(parameter));
+              if (parameter != nullptr && !is_flag) arguments.push_back(query(parameter));
             }
             command(call, std::vector<std::string_view>(arguments.begin(), arguments.end()));
           }};
@@ -82,11 +84,22 @@ std::optional<AdminRoute> NamespaceRoute(std::string_view method, const std::str
   if (is("POST", "history"))
     return RouteTo(text::ShowOrSetHistory, name, kAdmin,
                    {{"ON"}, {"REVISIONS", "revisions"}, {"BYTES", "bytes"}});
-  if (is("GET", "mode"))
+  if (is("GET", "late")) return RouteTo(text::ListLateWrites, name, kRead, {{nullptr, "from"}});
+  if (method != "GET" && method != "POST") return std::nullopt;
+  // GET is the dry run of these.
+  const RouteArgument check{method == "GET" ? "CHECK" : nullptr};
+  if (rest == "mode")
     return RouteTo(text::SwitchMode, name, kAdmin,
-                   {{nullptr, "to"}, {"EPOCH", "epoch"}, {"CHECK"}});
-  if (is("POST", "mode"))
-    return RouteTo(text::SwitchMode, name, kAdmin, {{nullptr, "to"}, {"EPOCH", "epoch"}});
+                   {{nullptr, "to"},
+                    {"EPOCH", "epoch"},
+                    {"WITHOUT", "without"},
+                    {"FORCE", "force", true},
+                    check});
+  if (rest == "fallback")
+    return RouteTo(text::ChangeFallback, name, kAdmin,
+                   {{nullptr, "action"}, {"AFTER", "after_ms"}, check});
+  if (rest == "late/clear")
+    return RouteTo(text::ClearLateWrites, name, kAdmin, {{nullptr, "listed"}, check});
   return std::nullopt;
 }
 

@@ -162,6 +162,7 @@ std::string SwitchProgressText(const NodeContext& node, GroupId group, const Gro
   }
   const int step = mode.phase == Phase::kPredrain ? 1 : mode.phase == Phase::kFenced ? 2 : 3;
   std::string text = absl::StrCat("to strong, step ", step, " of 3 (", NameOf(mode.phase), ")");
+  if (!mode.absent.empty()) absl::StrAppend(&text, ", without node ", NodeIdsText(mode.absent));
   const std::optional<SwitchOutlook> outlook = node.view.OutlookOf(group);
   if (!outlook) return text;
   for (const SwitchBlocker& blocker : outlook->blockers)
@@ -230,6 +231,30 @@ std::string NamespaceSection(const NodeContext& node, const StatusView& view) {
   return html + "</tbody></table>\n";
 }
 
+// Empty unless a namespace allows fallback, is owed writes, or has some in its list.
+std::string LateSection(const NodeContext& node) {
+  std::string rows;
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    const LateSummary late = node.view.LateOf(group);
+    if (!late.involves_fallback() && late.owed_by.empty() && late.list_records == 0) continue;
+    const bool is_off = late.fallback.phase == FallbackPhase::kOff;
+    absl::StrAppend(
+        &rows, "<tr>", Element("td", name, "name"),
+        Element("td", late.allows_fallback ? "allowed: only pinned connections are linearizable"
+                                           : "denied"),
+        Element("td", FallbackPhaseName(late.fallback.phase), is_off ? "" : "bad"),
+        Element("td", NodeIdsText(late.owed_by), "warn"),
+        Element("td", BytesText(late.pending_bytes), "number"),
+        "<td class=number><a href=\"conflicts/", EscapeHtml(name), "\">", late.list_records,
+        "</a></td></tr>\n");
+  }
+  if (rows.empty()) return rows;
+  return absl::StrCat("<h2>Fallback and late writes</h2>\n",
+                      TableHead("late", {"Name", "Fallback", "On this node", "Owed by nodes"},
+                                {"Pending here", "Listed"}),
+                      rows, "</tbody></table>\n");
+}
+
 std::string ReadinessText(const NodeContext& node) {
   std::vector<ReadinessCheck> failed = CheckReadiness(node);
   std::erase_if(failed, [](const ReadinessCheck& check) { return check.problem == nullptr; });
@@ -254,6 +279,7 @@ std::string PageHead(const std::string& title, const char* more_head = "") {
 std::string ConflictWriteCells(const RespReply& write) {
   if (write.kind == RespReply::Kind::kNull) return "<td colspan=2>unknown</td>";
   const std::int64_t ms = write.Find("time_ms")->integer;
+  if (ms == 0) return Element("td", "strong " + write.Find("operation")->text) + "<td></td>";
   std::string time = UtcText(ms / 1'000);
   time.insert(time.size() - 1, absl::StrCat(".", absl::Dec(ms % 1'000, absl::kZeroPad3)));
   const char* const where = write.Find("node")->integer != 0 ? "node" : "origin";
@@ -276,10 +302,11 @@ std::string ConflictSection(const RespReply& reply) {
                   ". <code>quorate ns conflicts</code> lists all that are kept.</p>\n",
                   TableHead("conflicts", {"Key", "Lost write", "Time", "Winner", "Time"}, {}));
   for (auto record = records.rbegin(); record != records.rend(); ++record) {
-    absl::StrAppend(&html, "<tr>",
-                    Element("td", absl::CHexEscape(record->Find("key")->text), "name"),
-                    ConflictWriteCells(*record->Find("loser")),
-                    ConflictWriteCells(*record->Find("winner")), "</tr>\n");
+    const RespReply* const late = record->Find("late");
+    absl::StrAppend(
+        &html, "<tr>", Element("td", absl::CHexEscape(record->Find("key")->text), "name"),
+        ConflictWriteCells(*record->Find("loser")), ConflictWriteCells(*record->Find("winner")),
+        late == nullptr ? "" : Element("td", "late list: " + late->text, "warn"), "</tr>\n");
   }
   return html + "</tbody></table>\n";
 }
@@ -300,7 +327,8 @@ std::string StatusPage(const NodeContext& node, const StatusView& view) {
       "\n<p id=readiness>", ReadinessText(node),
       "</p>\n<p>Quorate " QUORATE_VERSION ", cluster version ", node.view.cluster_version().value(),
       ". This is one node's view; <code>quorate health</code> asks all members.</p>\n",
-      AlarmSection(node), MemberSection(node), NamespaceSection(node, view), "</body></html>\n");
+      AlarmSection(node), MemberSection(node), LateSection(node), NamespaceSection(node, view),
+      "</body></html>\n");
 }
 
 }  // namespace quorate

@@ -83,7 +83,7 @@ struct ClientState {
   RespVersion version = RespVersion::k2;
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
-  std::optional<Mode> login_mode;  // pins the connection in every namespace that it selects
+  std::optional<Mode> login_mode;    // pins the connection in every namespace that it selects
 
   // What a login has opened (login.cc).
   std::string opened_by;          // the user's name; it stays when a reload logs the user out

@@ -34,7 +34,8 @@ constexpr CommandInfo kCommands[] = {
      "Appends to the value of a key and returns the new length.", nullptr, TranslateAppend},
     {"auth", -2, kStranger, kNoKeys, "[user] password",
      "Authenticates the connection. A user name of the form user@namespace also selects that "
-     "namespace, and user@namespace~strong pins the connection to strong mode. A login as another user ends all that the previous one had opened.",
+     "namespace, and user@namespace~strong pins the connection to strong mode. A login as another "
+     "user ends all that the previous one had opened.",
      RunAuth},
     {"backup.age", 2, kAdmin, kNoKeys, "page",
      "Takes a page of leases with their ages in place of their TTLs, and ages them by that much. "
@@ -213,13 +214,19 @@ constexpr CommandInfo kCommands[] = {
     {"multi", 1, kOpen, kNoKeys, "",
      "Starts a transaction: subsequent commands are queued until EXEC.", RunMulti},
     {"ns.conflicts", -2, kRead, kNoKeys, "name [from]",
-     "Lists the eventual writes that lost to a concurrent write, as recorded by all members. The "
+     "Lists the eventual writes that lost to a concurrent write, as recorded by all members, and "
+     "the late list. The "
      "second argument is the cursor of the next page, or LATEST.",
      RunShared<text::ListConflicts>},
     {"ns.create", 3, kAdmin, kNoKeys, "name strong|eventual",
      "Creates a namespace and returns its ID.", RunShared<text::Create>},
     {"ns.drop", 2, kAdmin, kNoKeys, "name", "Deletes a namespace and all its keys.",
      RunShared<text::Drop>},
+    {"ns.fallback", -3, kAdmin, kNoKeys, "name ALLOW [AFTER ms] | DENY | START [CHECK]",
+     "ALLOW lets a node without a quorum accept plain puts and deletes in a strong namespace, "
+     "after START on that node or after the delay. Only pinned connections are then linearizable. "
+     "CHECK changes nothing.",
+     RunShared<text::ChangeFallback>},
     {"ns.history", -2, kAdmin, kNoKeys, "name [ON [REVISIONS n] [BYTES n]]",
      "Returns the revision, size and retention of a namespace's history. ON turns it on for a "
      "strong namespace, which cannot be undone, or changes its retention; 0 means unlimited.",
@@ -228,11 +235,21 @@ constexpr CommandInfo kCommands[] = {
      "Returns the status of a namespace: mode, leader, progress of a mode switch and replication "
      "lag.",
      RunShared<text::Inspect>},
+    {"ns.late", -2, kRead, kNoKeys, "name [from]",
+     "As NS.CONFLICTS, but only the late list: the late writes that were not applied, and those "
+     "that they displaced, with their values.",
+     RunShared<text::ListLateWrites>},
+    {"ns.late.clear", -3, kAdmin, kNoKeys, "name listed [CHECK]",
+     "Empties the late list and returns the number of its records. Fails if the list has grown "
+     "since NS.LATE returned this late_listed. CHECK changes nothing.",
+     RunShared<text::ClearLateWrites>},
     {"ns.list", 1, kRead, kNoKeys, "", "Lists the namespaces with their IDs and modes.",
      RunShared<text::ListNamespaces>},
-    {"ns.mode", -3, kAdmin, kNoKeys, "name strong|eventual [CHECK] [EPOCH n]",
+    {"ns.mode", -3, kAdmin, kNoKeys,
+     "name strong|eventual [CHECK] [EPOCH n] [WITHOUT node,…] [FORCE]",
      "Switches the mode of a namespace while it is in use. CHECK only reports what would block the "
-     "switch. EPOCH switches only if the namespace is in that epoch.",
+     "switch. EPOCH switches only if the namespace is in that epoch. WITHOUT switches to strong "
+     "without those members. FORCE switches to eventual although a member owes late writes.",
      RunShared<text::SwitchMode>},
     {"ns.quota", -2, kAdmin, kNoKeys, "name [rows bytes]",
      "Returns the size and quota of a namespace, or sets its quota in keys (rows) and bytes; 0 "
@@ -246,7 +263,7 @@ constexpr CommandInfo kCommands[] = {
      RunNamespaceRestore},
     {"ns.use", -2, kOpen, kNoKeys, "name [strong | eventual]",
      "Selects the namespace of the connection by name. With a mode, commands are rejected while "
-     "the namespace is in the other mode.",
+     "the namespace is in the other mode, and are never served by fallback.",
      RunSpaceUse},
     {"persist", 2, kWrite, kOneKey, "key", "Removes the expiry time of a key.", nullptr,
      TranslatePersist},

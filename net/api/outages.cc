@@ -1,0 +1,188 @@
+#include "net/api/outages.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::api {
+namespace {
+
+constexpr std::uint64_t kMaxFallbackDelayMs = 86'400'000;
+
+Error NotAppliedError(const char* why) { return GenericError(absl::StrCat("not applied: ", why)); }
+
+Error FallbackModeError() {
+  return {ErrorCode::kWrongMode,
+          "not applied: fallback is for strong namespaces; an eventual one needs no quorum"};
+}
+
+Error LateListFullError() { return NotAppliedError(RefusalText(SwitchStatus::kLateListFull)); }
+
+std::optional<Error> PolicyError(LateStatus status) {
+  if (status == LateStatus::kDone) return std::nullopt;
+  if (status == LateStatus::kNotStrong) return FallbackModeError();
+  if (status == LateStatus::kFull) return LateListFullError();
+  if (status == LateStatus::kHasHistory)
+    return NotAppliedError("a namespace with a history cannot allow fallback");
+  return Error(ErrorCode::kTryAgain,
+               "CONTENTION: not applied: fallback was changed concurrently; check it and retry");
+}
+
+std::optional<Error> ObstacleError(const NodeContext& node, FallbackObstacle obstacle) {
+  const std::string self = absl::StrCat("not applied: node ", node.view.self().value());
+  switch (obstacle) {
+    case FallbackObstacle::kNone:
+      return std::nullopt;
+    case FallbackObstacle::kNotStrong:
+      return FallbackModeError();
+    case FallbackObstacle::kNotAllowed:
+      return NotAppliedError(
+          "the namespace does not allow fallback; that must be done beforehand, with a quorum");
+    case FallbackObstacle::kHasLeader:
+      return GenericError(self + " has a leader; start fallback on a node without a quorum");
+    case FallbackObstacle::kNotVoter:
+      return GenericError(self + " is joining or leaving the cluster; use another node");
+    case FallbackObstacle::kLoading:
+      return Error(ErrorCode::kLoading, self + " is loading the namespace, or needs a snapshot");
+    case FallbackObstacle::kEarlierWrites:
+      return GenericError(self + " holds late writes of an earlier outage; restore the quorum");
+    case FallbackObstacle::kListFull:
+      return LateListFullError();
+  }
+  UNREACHABLE("an obstacle is in the list");
+}
+
+std::optional<Error> FallbackError(const NodeContext& node, const FallbackOrder& order,
+                                   const service::Result& result) {
+  if (std::optional<Error> error = ResultError(node, result)) return error;
+  if (const auto* const obstacle = std::get_if<FallbackObstacle>(&result.body))
+    return ObstacleError(node, *obstacle);
+  if (const auto* const reply = std::get_if<LateReply>(&result.body))
+    return PolicyError(reply->status);
+  const auto& seen = std::get<Inspection>(result.body);
+  if (seen.leader == NodeId()) return RefusalError(node, order.group, Refusal::kNoLeader);
+  if (order.action == FallbackAction::kDeny) return std::nullopt;
+  if (seen.outlook.now.mode != Mode::kStrong) return FallbackModeError();
+  if (seen.outlook.guards.has_history) return PolicyError(LateStatus::kHasHistory);
+  return PolicyError(seen.outlook.guards.is_late_list_full ? LateStatus::kFull : LateStatus::kDone);
+}
+
+std::string FallbackWarningOf(FallbackAction action) {
+  if (action == FallbackAction::kAllow) return kFallbackWarning;
+  if (action == FallbackAction::kDeny)
+    return "a node without a quorum can use fallback until it learns of this";
+  return absl::StrCat("writes stay on this node's disk alone until the quorum returns, and ",
+                      kFallbackWarning);
+}
+
+}  // namespace
+
+std::optional<Error> SwitchOptionsError(const NodeContext& node,
+                                        const service::SwitchNamespace& request) {
+  if (request.force && request.mode == Mode::kStrong)
+    return GenericError(
+        "only a switch to eventual can be forced; one to strong can go without members");
+  if (request.absent.empty()) return std::nullopt;
+  if (request.mode != Mode::kStrong)
+    return GenericError("only a switch to strong can leave out members");
+  if (request.absent.size() > kMaxAbsentees) return GenericError("too many nodes to leave out");
+  if (Contains(request.absent, NodeId()))
+    return GenericError("invalid node ID: expected numbers from 1 to 4294967295, such as 3 or 4,5");
+  if (node.view.cluster_version() < kClusterVersion6)
+    return VersionError(node, kClusterVersion6, "a switch without a member");
+  return std::nullopt;
+}
+
+Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request) {
+  return {request,
+          [](const NodeContext& node, const service::Result& result) -> Expected<SwitchReply> {
+            Expected<SwitchReply> reply = BodyOf<SwitchReply>(node, result);
+            if (!reply.ok() || !IsRefusal(reply->status)) return reply;
+            return NotAppliedError(RefusalText(reply->status));
+          }};
+}
+
+Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
+  const auto finish = [request](const NodeContext& node,
+                                const service::Result& result) -> Expected<Inspection> {
+    Expected<Inspection> seen = BodyOf<Inspection>(node, result);
+    if (!seen.ok() || seen->leader == NodeId()) return seen;
+    const bool force = request.force && node.view.cluster_version() >= kClusterVersion6;
+    if (const auto refusal = WhyRefused({request.mode, 0, request.absent, force}, seen->outlook))
+      return NotAppliedError(RefusalText(*refusal));
+    return Without(*seen, request.absent);
+  };
+  return {service::InspectNamespace{request.group}, finish};
+}
+
+std::string SwitchAdvice(const NodeContext& node, const Inspection& seen) {
+  const SwitchOutlook& outlook = seen.outlook;
+  // Below cluster version 6 the leader reports no members.
+  const NodeSet away = outlook.voters.empty() ? node.view.UnavailableMembers() : outlook.away;
+  if (seen.leader == NodeId() || away.empty()) return "";
+  const bool can_leave_out = !outlook.guards.has_history && !outlook.guards.is_late_list_full &&
+                             !CheckAbsentees(away, outlook.voters, outlook.learners);
+  const std::string nodes = NodeIdsText(away);
+  if (outlook.now.mode == Mode::kStrong) {
+    return absl::StrCat(
+        "while node ", nodes, " is unreachable there is no plain way back: a switch to strong ",
+        can_leave_out ? "would need --without " + nodes : "would need it to return or be removed");
+  }
+  const auto is_away = [&away](const SwitchBlocker& one) { return Contains(away, one.member); };
+  if (!can_leave_out || std::ranges::none_of(outlook.blockers, is_away)) return "";
+  return absl::StrCat("to switch now, add --without ", nodes,
+                      "; its unsent writes are applied or listed when it returns");
+}
+
+Expected<Operation<std::string>> ChangeFallback(const NodeContext& node, const FallbackOrder& order,
+                                                RunKind run) {
+  const bool allows = order.action == FallbackAction::kAllow;
+  if (order.after_ms && !allows) return GenericError("a delay applies only to allowing fallback");
+  if (order.after_ms == 0U || order.after_ms > kMaxFallbackDelayMs)
+    return GenericError("invalid delay: expected 1 to 86400000 milliseconds");
+  if (node.view.cluster_version() < kClusterVersion6)
+    return VersionError(node, kClusterVersion6, "fallback");
+  const auto finish = [order](const NodeContext& context,
+                              const service::Result& result) -> Expected<std::string> {
+    if (const std::optional<Error> error = FallbackError(context, order, result)) return *error;
+    return FallbackWarningOf(order.action);
+  };
+  using Change = Operation<std::string>;
+  if (order.action == FallbackAction::kStart)
+    return Change{service::StartFallback{order.group, run == RunKind::kDry}, finish};
+  if (run == RunKind::kDry) return Change{service::InspectNamespace{order.group}, finish};
+  const Duration after = Milliseconds(static_cast<std::int64_t>(order.after_ms.value_or(0)));
+  return Change{service::ChangeFallback{order.group, allows, after}, finish};
+}
+
+Expected<Operation<std::uint64_t>> ClearLateWrites(const NodeContext& node, GroupId group,
+                                                   std::uint64_t listed, RunKind run) {
+  if (node.view.cluster_version() < kClusterVersion6)
+    return VersionError(node, kClusterVersion6, "the late list");
+  const auto finish = [group, listed](const NodeContext& context,
+                                      const service::Result& result) -> Expected<std::uint64_t> {
+    if (const std::optional<Error> error = ResultError(context, result)) return *error;
+    if (const auto* const reply = std::get_if<LateReply>(&result.body)) {
+      if (reply->status == LateStatus::kDone) return reply->cleared;
+    } else if (const LateSummary late = context.view.LateOf(group); late.listed_total == listed) {
+      return late.list_records;
+    }
+    return NotAppliedError("the late list has changed since it was read; read it again");
+  };
+  using Clear = Operation<std::uint64_t>;
+  if (run == RunKind::kReal) return Clear{service::ClearLateWrites{group, listed}, finish};
+  // The read needs a quorum too, and brings this replica up to date.
+  return Clear{service::Execute{.txn = {GetOp{"late", false}},
+                                .consistency = service::Consistency::kQuorum,
+                                .scope = service::Scope{group}},
+               finish};
+}
+
+LateSummary LateSummaryOf(const NodeContext& node, GroupId group, const Inspection& seen) {
+  LateSummary late = node.view.LateOf(group);
+  if (seen.leader != NodeId()) late.owed_by = seen.outlook.debtors;
+  late.is_used = late.is_used || !late.owed_by.empty();
+  return late;
+}
+
+}  // namespace quorate::api
