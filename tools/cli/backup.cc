@@ -15,6 +15,21 @@ namespace {
 
 enum class BackupScope : std::uint8_t { kAll, kEventual, kOne };
 
+void WarnOfLateWrites(const std::string& name, const RespReply& info) {
+  const RespReply* const late = info.Find("late_writes");
+  if (late == nullptr) return;
+  const auto warn = [&name](const std::string& what) {
+    std::fprintf(stderr, "warning: the backup of %s lacks %s\n", Printable(name).c_str(),
+                 what.c_str());
+  };
+  for (const RespReply& node : FieldOf(*late, "owed_by").parts)
+    warn(absl::StrCat("the late writes that node ", node.integer, " still owes"));
+  if (info.Find("fallback") != nullptr)
+    warn("its fallback setting, and any writes that a node in fallback holds");
+  if (const std::uint64_t records = NumberOf(*late, "list_records"); records > 0)
+    warn(Counted(records, "listed write") + "; save the list with ns conflicts --late --json");
+}
+
 // false: the namespace does not exist.
 bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScope scope,
                      BackupWriter& file) {
@@ -38,6 +53,7 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScop
   }
   if (IsError(view, "NONAMESPACE")) return false;
   if (view.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", view.text));
+  WarnOfLateWrites(name, info);
   BackupNamespace space{name, NumberOf(view, "id"), FieldOf(view, "mode").text,
                         NumberOf(view, "quota_keys"), NumberOf(view, "quota_bytes")};
   if (const RespReply* const history = view.Find("history"); history && history->integer != 0)

@@ -98,13 +98,30 @@ constexpr HelpTopic kTopics[] = {
      "  --check   do not switch; report what would block the switch and how long writes would\n"
      "            pause; exit code 1 if it is blocked\n"
      "  --watch   print the plan, each phase and the write pause, which is measured by deleting\n"
-     "            a key that does not exist; exit code 1 if the switch is aborted",
-     "ns mode carts strong --check\nns mode carts strong --watch"},
-    {"ns conflicts", "NAME", "list the eventual writes that lost to a concurrent write",
+     "            a key that does not exist; exit code 1 if the switch is aborted\n"
+     "  --without NODE,…  switch to strong without these members; the others must be a majority.\n"
+     "            Their unsent writes are applied or listed when they return\n"
+     "  --force   switch to eventual although a member owes such writes; they are only listed",
+     "ns mode carts strong --check\nns mode carts strong --watch\nns mode carts strong --without "
+     "3"},
+    {"ns fallback", "NAME allow|deny|start",
+     "let a strong namespace accept writes without a quorum",
+     "Once fallback is allowed, only pinned connections are linearizable. A client pins itself\n"
+     "with the user name USER@NAME~strong, or with NS.USE NAME strong.\n"
+     "`allow` and `deny` need a quorum. `start` acts on the first node of --at that replies: it\n"
+     "serves key reads, plain puts and deletes alone, until it has a leader again. Its writes are\n"
+     "then applied, or listed by `ns conflicts`.\n"
+     "  --after TIME  with `allow`: nodes start by themselves after this long without a quorum\n"
+     "  --check       change nothing; exit code 1 if the command would be refused",
+     "ns fallback orders allow --after 10s\nns fallback orders start --at 10.0.0.5:7001"},
+    {"ns conflicts", "NAME [--late | --clear]", "list the writes that lost to a concurrent write",
      "It asks all members, and names those that do not reply. Each keeps its latest 10000 "
      "records.\n"
-     "Lost values are listed only with the setting lost_kept_ms.",
-     "ns conflicts carts"},
+     "Lost values are listed only with the setting lost_kept_ms.\n"
+     "It includes the late list: writes of an outage, which keep their values until cleared.\n"
+     "  --late   print only the late list, with whole values\n"
+     "  --clear  print it, then empty it; needs the admin grant. With --check it is not emptied",
+     "ns conflicts carts\nns conflicts carts --clear --json > late.json"},
     {"ns history", "NAME [on]", "show a strong namespace's history, or turn it on",
      "A history keeps past revisions and enables leases and the etcd API. It cannot be turned "
      "off.\n"

@@ -16,6 +16,7 @@ cli_lib = static_library(
   'dev_replace.cc',
   'dev_verbs.cc',
   'failure.cc',
+  'fallback_command.cc',
   'help.cc',
   'interrupt.cc',
   'member_verbs.cc',

@@ -2,8 +2,10 @@
 #include <cstdio>
 #include <utility>
 
+#include "absl/strings/str_split.h"
 #include "tools/cli/asking.h"
 #include "tools/cli/conflicts.h"
+#include "tools/cli/fallback_command.h"
 #include "tools/cli/health_survey.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/switch_watch.h"
@@ -56,19 +58,67 @@ void WarnOfFutureWrites(const Asking& asking, const std::string& name) {
   }
 }
 
+struct NamespaceOptions {
+  explicit NamespaceOptions(Args& args)
+      : only_checks(args.Has("--check")),
+        follows(args.Has("--watch")),
+        force(args.Has("--force")),
+        only_late(args.Has("--late")),
+        clears(args.Has("--clear")),
+        after(args.Value("--after", "")) {
+    const std::string nodes = args.Value("--without", "");
+    if (nodes.empty()) return;
+    for (const absl::string_view node : absl::StrSplit(nodes, ','))
+      without.push_back(ToNumber(std::string(node), "--without"));
+  }
+
+  void CheckFor(const std::string& subcommand) const {
+    if ((follows || force || !without.empty()) && subcommand != "mode")
+      throw Usage("--watch, --without and --force apply only to `ns mode`");
+    if ((only_late || clears) && subcommand != "conflicts")
+      throw Usage("--late and --clear apply only to `ns conflicts`");
+    if (!after.empty() && subcommand != "fallback")
+      throw Usage("--after applies only to `ns fallback NAME allow`");
+    if (only_checks && subcommand != "mode" && subcommand != "fallback" && !clears)
+      throw Usage("--check applies only to `ns mode`, `ns fallback` and `ns conflicts --clear`");
+  }
+
+  bool only_checks;
+  bool follows;
+  bool force;
+  bool only_late;
+  bool clears;
+  std::string after;
+  std::vector<std::int64_t> without;
+};
+
+int RunModeCommand(const Asking& all, const SwitchOrder& order, const NamespaceOptions& options,
+                   Form form) {
+  if (order.mode == "strong" ? order.force : !order.without.empty())
+    throw Usage(
+        "--without applies only to a switch to strong, and --force only to one to eventual");
+  const Asking asking = WithoutAbsentees(all, order);
+  if (!options.only_checks)
+    return options.follows ? WatchSwitch(asking, order, form) : RequestSwitch(asking, order, form);
+  const int code = CheckSwitch(asking, order, form);
+  if (code == kDone && order.mode == "strong") WarnOfFutureWrites(asking, order.name);
+  return code;
+}
+
 }  // namespace
 
 int RunSpaces(Args args, Form form) {
   const Asking asking = TakeAsking(args);
-  const bool only_look = args.Has("--check");
-  const bool follows = args.Has("--watch");
+  const NamespaceOptions options(args);
   const std::vector<std::string> retention = TakeHistoryOptions(args);
-  const std::string verb = args.Word("list, create, drop, info, mode, history or conflicts");
+  const std::string verb =
+      args.Word("list, create, drop, info, mode, fallback, history or conflicts");
   if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode" &&
-      verb != "history" && verb != "conflicts")
+      verb != "history" && verb != "conflicts" && verb != "fallback")
     throw Usage("ns: unknown subcommand \"" + verb + "\"");
-  if ((only_look || follows) && verb != "mode")
-    throw Usage("--check and --watch apply only to `ns mode`");
+  options.CheckFor(verb);
+  if (verb == "fallback" && retention.empty())
+    return RunFallback(asking, std::move(args), {options.after, options.only_checks}, form);
   std::vector<std::string> command = {"NS." + verb};
   if (verb != "list") command.push_back(args.Word("a namespace name"));
   if (verb == "create" || verb == "mode") {
@@ -85,14 +135,15 @@ int RunSpaces(Args args, Form form) {
   if (!action.empty()) command.push_back(action);
   command.insert(command.end(), retention.begin(), retention.end());
   args.End();
+  if (options.clears)
+    return ListLateWrites(
+        asking, command[1],
+        options.only_checks ? LateListAction::kCheckClear : LateListAction::kClear, form);
+  if (options.only_late) return ListLateWrites(asking, command[1], LateListAction::kShow, form);
   if (verb == "conflicts") return ListConflicts(asking, command[1], form);
-  if (only_look) {
-    const int code = CheckSwitch(asking, command[1], command[2], form);
-    if (code == kDone && command[2] == "strong") WarnOfFutureWrites(asking, command[1]);
-    return code;
-  }
-  if (follows) return WatchSwitch(asking, command[1], command[2], form);
-  if (verb == "mode") return RequestSwitch(asking, command[1], command[2], form);
+  if (verb == "mode")
+    return RunModeCommand(asking, {command[1], command[2], options.without, options.force}, options,
+                          form);
   Connection connection = Reach(asking);
   const RespReply reply = Ask(connection, command);
   PrintReply(reply, form, action.empty() ? FormatterOfSubcommand(verb) : ScalarText);

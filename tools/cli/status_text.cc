@@ -32,6 +32,10 @@ constexpr auto kSwitchReasons = std::to_array<SwitchReason>({
     {"member-ahead", "has a clock that is ahead, or has not yet learned the cluster time",
      "a member's clock was ahead, or it had not learned the cluster time"},
     {"members-change", "a membership change is in progress", "a membership change was in progress"},
+    {"no-majority", "the members that take part are no majority",
+     "the members that took part were no majority"},
+    {"absentee-leads", "is left out, but has not transferred its leadership yet",
+     "a member that was left out could not transfer its leadership"},
 });
 
 const SwitchReason* FindSwitchReason(const std::string& code) {
@@ -72,9 +76,40 @@ std::string MemberStateText(const std::string& standing) {
   return standing == "goes" ? "leaving" : standing;
 }
 
+std::string NodesAt(const RespReply& map, const char* name) {
+  std::string nodes;
+  for (const RespReply& node : ListAt(map, name))
+    absl::StrAppend(&nodes, nodes.empty() ? "node " : " and node ", node.integer);
+  return nodes;
+}
+
+void AddFallbackRows(const RespReply& fallback, TextRows& rows) {
+  const std::int64_t ms = IntegerAt(fallback, "after_ms");
+  const std::string start =
+      ms == 0 ? "on request" : absl::StrCat("after ", ms, " ms without a quorum");
+  rows.push_back(
+      {"fallback", IntegerAt(fallback, "allowed") == 0 ? "denied" : "allowed, " + start});
+  if (const std::string state = TextAt(fallback, "state"); state != "off")
+    rows.push_back(
+        {"on this node", state + ", with " + Counted(IntegerAt(fallback, "keys"), "written key")});
+  rows.push_back({"warning", TextAt(fallback, "warning")});
+}
+
+void AddLateRows(const RespReply& late, TextRows& rows) {
+  if (const std::string nodes = NodesAt(late, "owed_by"); !nodes.empty())
+    rows.push_back({"late writes owed by", nodes});
+  if (const std::int64_t entries = IntegerAt(late, "pending_entries"); entries > 0)
+    rows.push_back({"pending on this node", Counted(entries, "log entry", "log entries")});
+  if (const std::int64_t entries = IntegerAt(late, "unreadable_entries"); entries > 0)
+    rows.push_back({"lost to damage", Counted(entries, "log entry", "log entries")});
+  rows.push_back({"late writes", absl::StrCat(TextAt(late, "applied_total"), " applied, ",
+                                              TextAt(late, "list_records"), " in the list")});
+}
+
 void AddSwitchRows(const RespReply& info, TextRows& rows) {
   const std::string phase = TextAt(info, "phase");
   if (phase != "steady") rows.push_back({"switch to strong", SwitchPhaseText(phase)});
+  if (info.Find("without") != nullptr) rows.push_back({"without", NodesAt(info, "without")});
   for (const RespReply& blocker : ListAt(info, "blockers")) {
     rows.push_back(
         {phase == "steady" ? "would block a switch" : "waiting because",
@@ -115,9 +150,7 @@ std::string ClusterStatusText(const RespReply& status) {
 }
 
 std::string MemberChangeBlockerText(const RespReply& membership) {
-  std::string nodes;
-  for (const RespReply& node : ListAt(membership, "blocked_by"))
-    absl::StrAppend(&nodes, nodes.empty() ? "node " : " and node ", node.integer);
+  const std::string nodes = NodesAt(membership, "blocked_by");
   if (!nodes.empty())
     return absl::StrCat("it waits for ", nodes,
                         ", unreachable or stalled: start it, or remove it with --lost if its disk "
@@ -160,6 +193,8 @@ std::string NamespaceInfoText(const RespReply& info) {
   if (IntegerAt(info, "restoring") != 0)
     rows.push_back({"restore", "incomplete; the namespace refuses clients"});
   AddSwitchRows(info, rows);
+  if (const RespReply* const fallback = info.Find("fallback")) AddFallbackRows(*fallback, rows);
+  if (const RespReply* const late = info.Find("late_writes")) AddLateRows(*late, rows);
   const RespReply* const replicas = info.Find("replicas");
   if (replicas == nullptr) return Table(rows);
   if (IntegerAt(*replicas, "convergence_lag_ms") > 0)

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "tools/cli/processes.h"
 #include "tools/cli/show.h"
 #include "tools/cli/status_text.h"
@@ -36,6 +37,7 @@ struct Outlook {
   std::vector<Blocker> blockers;
   std::int64_t round_trips = 0;
   std::int64_t to_fetch = 0;
+  std::string advice;
 };
 
 Outlook Read(const RespReply& reply) {
@@ -48,7 +50,8 @@ Outlook Read(const RespReply& reply) {
                   part("last_given_up").text,
                   {},
                   part("pause_round_trips").integer,
-                  part("pause_entries_to_fetch").integer};
+                  part("pause_entries_to_fetch").integer,
+                  part("switch_advice").text};
   for (const RespReply& blocker : part("blockers").parts)
     outlook.blockers.push_back({blocker.Find("why")->text, blocker.Find("member")->integer});
   return outlook;
@@ -94,12 +97,23 @@ bool IsThere(const Outlook& outlook, const std::string& mode) {
   return outlook.mode == mode && outlook.phase == "steady";
 }
 
+std::vector<std::string> CommandOf(const SwitchOrder& order) {
+  std::vector<std::string> command = {"NS.MODE", order.name, order.mode};
+  if (!order.without.empty())
+    command.insert(command.end(), {"WITHOUT", absl::StrJoin(order.without, ",")});
+  if (order.force) command.emplace_back("FORCE");
+  return command;
+}
+
 // What a switch would meet. What passes by itself is waited for.
-Outlook Plan(Connection& connection, const std::string& name, const std::string& mode) {
+Outlook Plan(Connection& connection, const SwitchOrder& order) {
+  std::vector<std::string> check = CommandOf(order);
+  check.emplace_back("CHECK");
   const Clock::time_point until = Clock::now() + std::chrono::milliseconds(kSettleMs);
   for (;; Sleep(50)) {
-    Outlook outlook = Read(Ask(connection, {"NS.MODE", name, mode, "CHECK"}));
-    if (outlook.blockers.empty() || IsThere(outlook, mode) || Clock::now() >= until) return outlook;
+    Outlook outlook = Read(Ask(connection, check));
+    if (outlook.blockers.empty() || IsThere(outlook, order.mode) || Clock::now() >= until)
+      return outlook;
   }
 }
 
@@ -110,7 +124,8 @@ Json JsonOf(const Outlook& plan, const std::string& name, const std::string& mod
           {"would_go", IsThere(plan, mode) || plan.blockers.empty()},
           {"in_the_way", IsThere(plan, mode) ? Json::array() : JsonOf(plan.blockers)},
           {"pause_round_trips", IsThere(plan, mode) ? 0 : plan.round_trips},
-          {"pause_entries_to_fetch", plan.to_fetch}};
+          {"pause_entries_to_fetch", plan.to_fetch},
+          {"advice", IsThere(plan, mode) ? "" : plan.advice}};
 }
 
 void PrintPlan(const Outlook& plan, const std::string& name, const std::string& mode) {
@@ -120,6 +135,8 @@ void PrintPlan(const Outlook& plan, const std::string& name, const std::string& 
     std::printf("  %s\n", SwitchBlockerText(blocker.why, blocker.member, plan.phase).c_str());
   std::printf("%s%s\n", plan.blockers.empty() ? "" : "once unblocked, ",
               ExpectedPause(plan).c_str());
+  if (!plan.advice.empty())
+    std::printf("%s%s\n", plan.mode == "strong" ? "warning: " : "", plan.advice.c_str());
 }
 
 // A line for each phase, and for each change of what it waits for.
@@ -193,7 +210,8 @@ Failure AbortedSwitch(const std::string& name, const Outlook& end, const Followe
   const std::string because = end.given_up == "by-order" ? "" : Describe(follower.last_blockers());
   return Failure(kRefused,
                  absl::StrCat("the switch was aborted and ", name, " is still ", end.mode, ": ",
-                              because.empty() ? SwitchAbortText(end.given_up) : because));
+                              because.empty() ? SwitchAbortText(end.given_up) : because,
+                              end.advice.empty() ? "" : "\n", end.advice));
 }
 
 void PrintPause(const WriteProbes::Seen& seen) {
@@ -207,9 +225,26 @@ void PrintPause(const WriteProbes::Seen& seen) {
 
 }  // namespace
 
-int CheckSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form) {
+Asking WithoutAbsentees(Asking asking, const SwitchOrder& order) {
+  if (order.without.empty()) return asking;
+  std::vector<Endpoint> others;
+  for (const Endpoint& at : asking.nodes) {
+    absl::StatusOr<Connection> connection = Connection::Open({at}, kConnectMs, asking.as);
+    if (!connection.ok()) continue;
+    const RespReply status = connection->Ask({"CLUSTER.STATUS"}, kConnectMs).value_or(RespReply());
+    const RespReply* const node = status.Find("node");
+    if (node != nullptr && std::ranges::count(order.without, node->integer) == 0)
+      others.push_back(at);
+  }
+  if (!others.empty()) asking.nodes = std::move(others);
+  return asking;
+}
+
+int CheckSwitch(const Asking& asking, const SwitchOrder& order, Form form) {
+  const std::string& name = order.name;
+  const std::string& mode = order.mode;
   Connection connection = Reach(asking);
-  const Outlook plan = Plan(connection, name, mode);
+  const Outlook plan = Plan(connection, order);
   const bool is_there = IsThere(plan, mode);
   if (form == Form::kJson) {
     PrintJson(JsonOf(plan, name, mode));
@@ -221,9 +256,11 @@ int CheckSwitch(const Asking& asking, const std::string& name, const std::string
   return is_there || plan.blockers.empty() ? kDone : kRefused;
 }
 
-int WatchSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form) {
+int WatchSwitch(const Asking& asking, const SwitchOrder& order, Form form) {
+  const std::string& name = order.name;
+  const std::string& mode = order.mode;
   Connection connection = Reach(asking);
-  const Outlook plan = Plan(connection, name, mode);
+  const Outlook plan = Plan(connection, order);
   if (form == Form::kJson) {
     PrintJsonLine({{"plan", JsonOf(plan, name, mode)}});
   } else if (!IsThere(plan, mode)) {
@@ -231,7 +268,7 @@ int WatchSwitch(const Asking& asking, const std::string& name, const std::string
   }
   WriteProbes probes(asking, name);
   Follower follower(asking, name, mode, form);
-  Ask(connection, {"NS.MODE", name, mode});
+  Ask(connection, CommandOf(order));
   const Outlook end = follower.Run();
   const WriteProbes::Seen seen = probes.End();
   const bool is_there = IsThere(end, mode);
@@ -248,10 +285,11 @@ int WatchSwitch(const Asking& asking, const std::string& name, const std::string
   throw AbortedSwitch(name, end, follower);
 }
 
-int RequestSwitch(const Asking& asking, const std::string& name, const std::string& mode,
-                  Form form) {
+int RequestSwitch(const Asking& asking, const SwitchOrder& order, Form form) {
+  const std::string& name = order.name;
+  const std::string& mode = order.mode;
   Connection connection = Reach(asking);
-  const RespReply reply = Ask(connection, {"NS.MODE", name, mode});
+  const RespReply reply = Ask(connection, CommandOf(order));
   std::string outcome;
   if (reply.text == "STARTED") {
     Follower follower(asking, name, mode, std::nullopt);
@@ -266,7 +304,8 @@ int RequestSwitch(const Asking& asking, const std::string& name, const std::stri
                   ? absl::StrCat(name, " is now ", end.mode)
                   : absl::StrCat(Describe(end.blockers), end.blockers.empty() ? "" : "\n",
                                  "the switch continues in the background and can still be aborted; "
-                                 "repeat the command with --watch to follow it");
+                                 "repeat the command with --watch to follow it",
+                                 end.advice.empty() ? "" : "\n", end.advice);
   }
   PrintReply(reply, form, ScalarText);
   if (form == Form::kPeople && !outcome.empty()) std::puts(outcome.c_str());

@@ -9,12 +9,22 @@
 
 namespace quorate::cli {
 
+struct SwitchOrder {
+  std::string name;
+  std::string mode;
+  std::vector<std::int64_t> without = {};
+  bool force = false;
+};
+
+// Drops the addresses of the nodes that the switch leaves out, unless no other is left. Those nodes may have no leader, and
+// test writes there would become late writes.
+Asking WithoutAbsentees(Asking asking, const SwitchOrder& order);
+
 // Would it go now? 1: no, and why.
-int CheckSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form);
+int CheckSwitch(const Asking& asking, const SwitchOrder& order, Form form);
 // Waits a few seconds for the outcome; 1: it was aborted by then.
-int RequestSwitch(const Asking& asking, const std::string& name, const std::string& mode,
-                  Form form);
+int RequestSwitch(const Asking& asking, const SwitchOrder& order, Form form);
 // Until it is done; 1: it was given up, and why.
-int WatchSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form);
+int WatchSwitch(const Asking& asking, const SwitchOrder& order, Form form);
 
 }  // namespace quorate::cli

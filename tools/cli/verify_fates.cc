@@ -25,7 +25,8 @@ std::string JudgeFates(const OutageKey& key, FateCounts& counts) {
                                 key.local.back().value == key.final_value;
   for (const OutageWrite& write : key.strong) {
     if (write.reply != kAcknowledged) continue;
-    if (write.value != key.final_value && !is_doubt_visible) return "LOST: a strong write was undone";
+    if (write.value != key.final_value && !is_doubt_visible)
+      return "LOST: a strong write was undone";
     ++(is_doubt_visible ? counts.overwritten : counts.visible);
   }
   bool is_overwritten = false;
