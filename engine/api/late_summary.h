@@ -19,6 +19,7 @@ struct LateSummary {
   std::uint64_t applied_total = 0;
   std::uint64_t listed_total = 0;
   std::uint64_t unreadable_total = 0;  // log entries
+  std::uint64_t unreadable_since_clear = 0;
   // Of this node.
   FallbackStatus fallback = {};
   std::uint64_t pending_entries = 0;

@@ -230,6 +230,9 @@ AlarmCases FindOwedWrites(const Observed& seen) {
 
 AlarmCases FindListedWrites(const Observed& seen) {
   return OfLateWrites(seen, [](const LateSummary& late) {
+    if (late.unreadable_since_clear > 0)
+      return absl::StrCat(late.list_records, " in the list; log entries lost to damage: ",
+                          late.unreadable_since_clear);
     return late.list_records == 0 ? "" : absl::StrCat(late.list_records, " in the list");
   });
 }

@@ -19,6 +19,7 @@ LateSummary SummarizeLate(const Replica& replica, GroupId group) {
           .applied_total = state.applied,
           .listed_total = state.listed,
           .unreadable_total = state.lost,
+          .unreadable_since_clear = state.lost - state.lost_cleared,
           .fallback = replica.fallback().StatusOf(group),
           .pending_entries = pending.entries,
           .pending_bytes = pending.bytes};
