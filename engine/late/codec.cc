@@ -52,7 +52,7 @@ void LateFields(auto& io, Value& x) {
   }
 }
 
-struct LateWriter {
+struct LateEncoder {
   Encoder& out;
 
   void operator()(const auto&... fields) { (Write(fields), ...); }
@@ -72,7 +72,7 @@ struct LateWriter {
   }
 };
 
-struct LateReader {
+struct LateDecoder {
   Decoder& in;
 
   void operator()(auto&... fields) { (Read(fields), ...); }
@@ -104,11 +104,11 @@ struct LateReader {
 
 }  // namespace
 
-void Encode(const LateState& state, Encoder& out) { LateWriter{out}.Write(state); }
+void Encode(const LateState& state, Encoder& out) { LateEncoder{out}.Write(state); }
 
 LateState DecodeLateState(Decoder& in) {
   LateState state;
-  LateReader{in}.Read(state);
+  LateDecoder{in}.Read(state);
   if (state.fallback.is_allowed && state.eras.empty()) in.Fail();
   return state;
 }
@@ -121,7 +121,7 @@ std::string EncodeLateEntry(const LateEntry& entry) {
   std::string bytes;
   Encoder out(bytes);
   out.U8(static_cast<std::uint8_t>(entry.index()));
-  std::visit(LateWriter{out}, entry);
+  std::visit(LateEncoder{out}, entry);
   return bytes;
 }
 
@@ -132,7 +132,7 @@ std::optional<LateEntry> DecodeLateEntry(std::string_view bytes) {
        std::initializer_list<LateEntry>{LateWrites(), SettleDebt(), CancelDebts(), SetFallback(),
                                         ClearLateList(), SetLeaving()}) {
     if (entry.index() != tag) continue;
-    std::visit(LateReader{in}, entry);
+    std::visit(LateDecoder{in}, entry);
     if (in.done()) return entry;
   }
   return std::nullopt;
@@ -141,14 +141,14 @@ std::optional<LateEntry> DecodeLateEntry(std::string_view bytes) {
 std::string Encode(const LateReply& reply) {
   std::string bytes;
   Encoder out(bytes);
-  LateWriter{out}.Write(reply);
+  LateEncoder{out}.Write(reply);
   return bytes;
 }
 
 std::optional<LateReply> DecodeLateReply(std::string_view bytes) {
   Decoder in(bytes);
   LateReply reply;
-  LateReader{in}.Read(reply);
+  LateDecoder{in}.Read(reply);
   if (!in.done()) return std::nullopt;
   return reply;
 }
