@@ -8,7 +8,7 @@ std::string JudgeFates(const OutageKey& key, FateCounts& counts) {
   using enum OutageWrite::Reply;
   const auto has = [](const std::vector<OutageWrite>& writes, const ValueOrAbsent& value) {
     return std::ranges::any_of(writes, [&value](const OutageWrite& write) {
-      return write.reply != kRefused && write.value == value;
+      return write.reply != kNotApplied && write.value == value;
     });
   };
   if (std::ranges::count(key.strong, kAcknowledged, &OutageWrite::reply) > 1)
@@ -32,7 +32,7 @@ std::string JudgeFates(const OutageKey& key, FateCounts& counts) {
   bool is_overwritten = false;
   for (auto write = key.local.rbegin(); write != key.local.rend(); ++write) {
     const bool is_listed = std::ranges::count(key.listed, write->value) != 0;
-    const bool is_visible = write->reply != kRefused && write->value == key.final_value;
+    const bool is_visible = write->reply != kNotApplied && write->value == key.final_value;
     if (write->reply == kAcknowledged) {
       if (!is_listed && !is_visible && !is_overwritten)
         return "LOST: an acknowledged write is neither visible, overwritten nor listed";

@@ -10,7 +10,7 @@ namespace quorate::cli {
 using ValueOrAbsent = std::optional<std::string>;
 
 struct OutageWrite {
-  enum class Reply : std::uint8_t { kAcknowledged, kRefused, kUnknown };
+  enum class Reply : std::uint8_t { kAcknowledged, kNotApplied, kUnknown };
   ValueOrAbsent value;  // nullopt: a delete
   Reply reply = Reply::kAcknowledged;
 };

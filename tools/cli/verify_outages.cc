@@ -40,11 +40,11 @@ class OutageConnection {
   OutageWrite::Reply Send(const std::vector<std::string_view>& command) {
     using enum OutageWrite::Reply;
     if (!connection_) connection_ = Reach({node_}, 0, use_);
-    if (!connection_) return kRefused;
+    if (!connection_) return kNotApplied;
     const absl::StatusOr<RespReply> reply = connection_->Ask(command, 3'000);
     if (!reply.ok()) connection_.reset();
     if (IsUnknown(reply)) return kUnknown;
-    return reply->is_error() || reply->kind == RespReply::Kind::kNull ? kRefused : kAcknowledged;
+    return reply->is_error() || reply->kind == RespReply::Kind::kNull ? kNotApplied : kAcknowledged;
   }
 
   const Endpoint node_;
