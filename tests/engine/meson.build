@@ -22,6 +22,7 @@ engine_tests = [
   'kv_command_test',
   'kv_expiry_test',
   'kv_quota_test',
+  'kv_late_test',
   'kv_lost_test',
   'kv_outage_test',
   'kv_model_test',
