@@ -68,19 +68,28 @@ Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
   return change;
 }
 
-// So that one load reads the rows of many changes.
-void RequestCurrentRows(const StoredState& stored, const State& state, const ChangeQuery& query) {
-  constexpr std::size_t kChangesAhead = 256;
+// Tries the next changes one by one, so that a single load reads what they all lack.
+void RequestAhead(const StoredState& stored, const State& state, const ChangeQuery& query) {
+  constexpr std::size_t kTriedChanges = 24;
+  const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
   const StagedTable table(stored.map, stored.space);
   ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
   std::vector<std::string> keys;
   std::size_t seen = 0;
+  bool lacks_rows = false;
   for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row;
-       has_row = ++seen < kChangesAhead && cursor.Next()) {
+       has_row = ++seen < query.limit.rows && cursor.Next()) {
     const ChangeRow& change = cursor.change();
-    if (!change.is_delete && query.interest(change.key) != Interest::kNone)
-      keys.emplace_back(change.key);
+    const Interest interest = query.interest(change.key);
+    if (interest == Interest::kNone) continue;
+    keys.emplace_back(change.key);
+    if (lacks_rows) continue;
+    if (keys.size() > kTriedChanges) return;
+    lacks_rows = !change.is_delete && !stored.map.Get(stored.space, Table::kRow, change.key).ok();
+    const StagedTable attempt(stored.map, stored.space);
+    LoadChange(change, interest, View(rows, attempt, state.spans), attempt, state);
   }
+  if (!lacks_rows) return;
   stored.map.Prefetch(stored.space, std::vector<std::string_view>(keys.begin(), keys.end()),
                       ReadNeed::kValue);
 }
@@ -103,7 +112,7 @@ absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQu
   if (absl::IsCancelled(table.status())) {
     page.Interrupt();
     ChangePage part = page.Take();
-    RequestCurrentRows(stored, state, {part.next, query.to, query.limit, query.interest});
+    RequestAhead(stored, state, {part.next, query.to, query.limit, query.interest});
     return part;
   }
   if (!table.status().ok()) return table.status();
