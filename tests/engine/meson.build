@@ -55,6 +55,7 @@ engine_tests = [
   'shared_faults_test',
   'state_rebuild_test',
   'fork_test',
+  'late_drain_test',
   'history_spans_test',
   'history_test',
 ]
