@@ -23,7 +23,7 @@ class LateDrain {
  public:
   static constexpr std::size_t kMaxNamespaces = 2;
   static constexpr std::size_t kWindowBytes = std::size_t{1} << 20;
-  static constexpr std::size_t kWindowWrites = 1024;
+  static constexpr std::size_t kWindowWrites = 512;
 
   static bool IsOwnRequest(RequestId id) { return id > kFirstRequest; }
 

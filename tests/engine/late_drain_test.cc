@@ -236,7 +236,7 @@ TEST(LateDrainStep, FollowsAnotherHolder) {
 }
 
 TEST(LateDrainStep, BoundsTheWindowInWritesAndBytes) {
-  for (const auto& [bytes, pages] : {std::pair(1U, 4U), {256U << 10, 4U}, {8U << 20, 1U}}) {
+  for (const auto& [bytes, pages] : {std::pair(1U, 2U), {256U << 10, 4U}, {8U << 20, 1U}}) {
     DrainBed bed;
     bed.options.era = {};
     bed.Hold(DrainBed::kFallback, StampsBetween(1, 2000), bytes);
