@@ -36,6 +36,7 @@ engine_tests = [
   'mode_switch_many_test',
   'lag_tracker_test',
   'mode_switch_test',
+  'absence_test',
   'mode_test',
   'options_test',
   'origin_log_test',

@@ -107,6 +107,64 @@ TEST(Mode, EveryStateAgainstEveryEntry) {
   }
 }
 
+TEST(Mode, OtherAbsenteesRestartASwitchOnce) {
+  for (const ModeState& state : AllStates()) {
+    if (state.mode == Mode::kStrong) continue;
+    const SwitchMode request{Mode::kStrong, state.epoch, {NodeId(3)}};
+    const ModeState next = Decide(request, kNow, state).now;
+    EXPECT_EQ(next, (ModeState{.mode = Mode::kEventual,
+                               .era = 4,
+                               .epoch = 10,
+                               .phase = Phase::kPredrain,
+                               .change = kNow,
+                               .absent = request.absent}));
+    EXPECT_EQ(Take(next, ModeEvent::kFence), next);  // a step of the former switch
+    EXPECT_EQ(Take(next, ModeEvent::kAskStrong), next);
+    EXPECT_EQ(Take(next, ModeEvent::kOtherAbsentees), next);
+    EXPECT_EQ(Decide(request, Next(kNow), next), (SwitchReply{SwitchStatus::kUnderWay, next}));
+    EXPECT_EQ(Decide({Mode::kStrong, state.epoch, {NodeId(2)}}, kNow, next),
+              (SwitchReply{SwitchStatus::kOtherEpoch, next}));
+    EXPECT_TRUE(Take(next, ModeEvent::kAskEventual).absent.empty());
+  }
+}
+
+TEST(Mode, GuardsRefuseOnlyWhatTheyEndanger) {
+  using enum SwitchStatus;
+  const auto status = [](const SwitchMode& request, const SwitchGuards& guards) {
+    const ModeState state =
+        StateOf(request.to == Mode::kStrong ? Mode::kEventual : Mode::kStrong, Phase::kSteady);
+    const SwitchReply reply = Decide(request, kNow, state, guards);
+    EXPECT_EQ(reply.now == state, IsRefusal(reply.status));
+    return reply.status;
+  };
+  const SwitchMode without{Mode::kStrong, 9, {NodeId(3)}};
+  const SwitchMode forced{Mode::kEventual, 9, {}, true};
+  EXPECT_EQ(status(without, {.has_history = true}), kHasHistory);
+  EXPECT_EQ(status(without, {.is_late_list_full = true}), kLateListFull);
+  EXPECT_EQ(status(without, {.awaits_late_writes = true}), kUnderWay);
+  EXPECT_EQ(status({Mode::kStrong, 9}, {true, true, true}), kUnderWay);
+  EXPECT_EQ(status({Mode::kEventual, 9}, {.awaits_late_writes = true}), kAwaitsLateWrites);
+  EXPECT_EQ(status(forced, {true, true, true}), kSwitched);
+  EXPECT_EQ(status(forced, {.allows_fallback = true}), kAwaitsLateWrites);
+  const ModeState fenced = StateOf(Mode::kEventual, Phase::kFenced);
+  EXPECT_EQ(Decide({Mode::kEventual, 9}, kNow, fenced, {true}).now.given_up, GivenUp::kByOrder);
+}
+
+TEST(Mode, AbsenteesAreEncodedOnlyIfThereAreAny) {
+  EXPECT_EQ(Encode(SwitchMode{Mode::kStrong, 9}).size(), 5u);
+  const SwitchMode request{Mode::kStrong, 9, {NodeId(2), NodeId(5)}, true};
+  EXPECT_EQ(DecodeSwitchMode(Encode(request)), request);
+  for (const NodeId second : {NodeId(), NodeId(1), NodeId(2)})
+    EXPECT_FALSE(DecodeSwitchMode(Encode(SwitchMode{Mode::kStrong, 9, {NodeId(2), second}})));
+  const SwitchReply reply = Decide(request, kNow, StateOf(Mode::kEventual, Phase::kSteady));
+  EXPECT_EQ(DecodeSwitchReply(Encode(reply)), reply);
+  SwitchStep step{StepKind::kComplete, kAsked, {}};
+  step.upto.Raise(OriginId(2), OriginSeq(300));
+  step.ends = {{OriginId(2), {OriginSeq(300), Stamp(7), Digest{8}}}};
+  EXPECT_EQ(DecodeSwitchStep(Encode(step)), step);
+  EXPECT_FALSE(DecodeSwitchStep(Encode(step) + "x"));
+}
+
 TEST(Mode, AStepOfAnotherSwitchDoesNothing) {
   for (const ModeState& state : AllStates()) {
     for (const StepKind kind :

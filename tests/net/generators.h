@@ -198,7 +198,7 @@ inline std::optional<NoticeTiming> AnyNoticeTiming() {
 }
 inline EraGossip AnyGossip() {
   EraGossip gossip{static_cast<std::uint32_t>(AnyU64()), EraAsk{AnyU64()}};
-  switch (AnySize(3)) {
+  switch (AnySize(4)) {
     case 0: {
       EraEntries entries{Any<OriginId>(), AnyOriginPlace(), {}, AnyFlag()};
       for (std::size_t left = AnySize(3); left > 0; --left)
@@ -223,6 +223,9 @@ inline EraGossip AnyGossip() {
     case 2:
       gossip.message = EraPull{AnyVector()};
       break;
+    case 3:
+      gossip.message = EraEnded{};
+      break;
     default:
       break;
   }
@@ -237,6 +240,12 @@ inline Inspection AnyInspection() {
   if (AnyFlag()) inspection.outlook.gives_up_in = Duration{static_cast<std::int64_t>(AnyU64())};
   inspection.outlook.round_trips = static_cast<unsigned>(AnySize(5));
   inspection.outlook.to_fetch = AnyU64();
+  if (AnyFlag()) {
+    inspection.outlook.voters = {NodeId(1), NodeId(2), NodeId(3)};
+    inspection.outlook.now.absent = inspection.outlook.away = {NodeId(2)};
+    inspection.outlook.debtors = {NodeId(3)};
+    inspection.outlook.guards = {AnyFlag(), AnyFlag(), AnyFlag(), AnyFlag()};
+  }
   if (!AnyFlag()) return inspection;
   EraFigures& figures = inspection.figures.emplace();
   for (std::size_t i = AnySize(3); i > 0; --i)
