@@ -219,6 +219,11 @@ std::optional<DiskCopy> ReadCopy(NodeId node, const DiskRows& disk, GroupId grou
   for (const OriginRow& origin : copy.origins.origins)
     copy.logs[{origin.era, origin.origin}] = {origin.dropped.seq.value(), origin.last.seq.value()};
   FindHoles(disk, group, copy);
+  // No state is rebuilt from a fallback log. The modes alternate from the one at birth.
+  const std::uint32_t strong = start->start.mode.mode == Mode::kStrong ? 0 : 1;
+  std::erase_if(copy.logs, [strong](const auto& log) {
+    return log.first != kRaftLog && log.first.first % 2 == strong;
+  });
   return copy;
 }
 
@@ -267,7 +272,7 @@ std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy) {
   const std::uint64_t start = copy.logs.at(kRaftLog).start;
   if (copy.state->applied.value() < start) return absl::StrCat("entry ", start);
   for (const OriginRow& row : copy.origins.origins) {
-    if (row.era == copy.state->era && !row.skipped &&
+    if (copy.logs.contains({row.era, row.origin}) && row.era == copy.state->era && !row.skipped &&
         copy.state->merged.Of(row.origin) < row.dropped.seq)
       return absl::StrCat("entry ", row.dropped.seq.value(), " of origin ", row.origin.value());
   }

@@ -19,8 +19,8 @@ bool IsPlainRequest(const SubmittedRequest& submitted) {
   const bool writes = ShapeOf(txn).writes;
   const auto is_plain = [writes](const TxnOp& op) {
     if (!writes) return std::holds_alternative<GetOp>(op);
-    return std::holds_alternative<PutOp>(op) || std::holds_alternative<DeleteOp>(op) ||
-           std::holds_alternative<VersionOp>(op);
+    if (const auto* const put = std::get_if<PutOp>(&op)) return put->ttl.kind != Ttl::Kind::kKeep;
+    return std::holds_alternative<DeleteOp>(op) || std::holds_alternative<VersionOp>(op);
   };
   const bool has_plain_options =
       (request.kind != Kind::kWrite || request.count == 1) && request.span_ns == 0 &&

@@ -121,12 +121,15 @@ class LagCheck::Ledger {
     for (const PeerMessage& message : frame.messages) {
       const auto* const gossip = std::get_if<EraGossip>(&message.message);
       const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
-      if (have != nullptr)
-        OnHave(eras_[{message.group, gossip->era}], replica.self(), frame, *have);
+      if (have == nullptr) continue;
+      Truth& era = eras_[{message.group, gossip->era}];
+      const Raft* const raft = replica.group(message.group);
+      OnHave(era, replica.self(), frame, *have, raft == nullptr ? ModeState() : raft->mode());
     }
   }
 
-  static void OnHave(Truth& era, NodeId node, const FrameReceived& frame, const EraHave& message) {
+  static void OnHave(Truth& era, NodeId node, const FrameReceived& frame, const EraHave& message,
+                     const ModeState& mode) {
     const NodeId from = frame.from;
     for (auto& other : era.members) {
       if (const auto owed = other.second.owed.find(node); owed != other.second.owed.end())
@@ -134,6 +137,9 @@ class LagCheck::Ledger {
     }
     Member& member = era.members[node];
     if (!Contains(member.listens_to, from)) return;
+    // A fenced node ignores the reports of absentees.
+    if (mode.fence != Index() && Contains(mode.absent, from))
+      return member.heard[from].Meet(message.have);
     // Until a link has brought tips, its reports may be of another branch, and need not be believed.
     if (!message.tips.empty()) member.tips_over[from] = frame.session;
     if (member.tips_over[from] != frame.session) return member.heard[from].Meet(message.have);

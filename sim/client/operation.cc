@@ -70,6 +70,10 @@ bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& 
     case Refusal::kLatePending:
       return true;
     case Refusal::kWrongEpoch:
+      if (operation.data() != nullptr && outcome.standing &&
+          operation.data()->request.required_mode.value_or(outcome.standing->mode) !=
+              outcome.standing->mode)
+        return true;
       return IsFinalRefusal(operation, outcome.refusal) ||
              (outcome.standing && outcome.standing->epoch > operation.epoch);
     case Refusal::kNone:

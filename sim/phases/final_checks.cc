@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
+#include "sim/check/late_writes.h"
 #include "sim/client/outage_steps.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
@@ -63,6 +64,18 @@ std::optional<std::string> FindGarbageRow(Machine& machine, GroupId group, std::
              at->first.substr(prefix.size());
   }
   return std::nullopt;
+}
+
+// Of an era that has ended, or of fallback.
+std::optional<std::string> FindRetainedLog(Machine& machine, GroupId group) {
+  const DiskRows disk = machine.disk_faults().ReadDisk(nullptr).rows;
+  const std::string prefix = GroupKey(LogTag::kOriginEntry, group);
+  const auto first = disk.log.lower_bound(prefix);
+  if (first == disk.log.end() || !first->first.starts_with(prefix)) return std::nullopt;
+  const std::optional<LogKey> key = ParseLogKey(first->first);
+  const ModeState& mode = ModeAt(machine, group);
+  if (!key || (key->era == mode.era && mode.mode == Mode::kEventual)) return std::nullopt;
+  return absl::StrCat("origin entries of era ", key->era);
 }
 
 }  // namespace
@@ -178,7 +191,10 @@ std::optional<std::string> FinalChecks::FindGarbage() const {
   for (const Namespace& one : namespaces_) {
     if (!one.is_whole) continue;
     for (Machine* const voter : one.voters) {
-      if (const std::optional<std::string> row = FindGarbageRow(*voter, one.group, started_ms_))
+      std::optional<std::string> row = FindGarbageRow(*voter, one.group, started_ms_);
+      if (!row && shared_.invariants.late_writes().is_used())
+        row = FindRetainedLog(*voter, one.group);
+      if (row)
         return absl::StrCat("group ", one.group.value(), ": ", NodeName(voter->id()),
                             " still stores ", *row);
     }

@@ -127,7 +127,11 @@ void ServingMonitor::LookAtQuorum(const Machine& machine, const Raft& raft, Seen
                         " after ", lasts_ns, " ns without a quorum");
   };
   if (raft.mode().mode == Mode::kStrong) {
-    shared_.verdicts.Expect(Check::kReadyNodeServes, !ReportsReady(machine, group),
+    // LATE-2 checks the policy.
+    const bool is_in_fallback = raft.late().fallback.is_allowed &&
+                                replica.fallback().StatusOf(group).phase == FallbackPhase::kActive;
+    shared_.verdicts.Expect(Check::kReadyNodeServes,
+                            is_in_fallback || !ReportsReady(machine, group),
                             [&] { return describe("ready"); });
     return;
   }
