@@ -1,9 +1,11 @@
 #include "sim/machine/entry_contents.h"
 
+#include "engine/base/match.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
 #include "engine/kv/txn.h"
 #include "engine/kv/v1/command.h"
+#include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/show.h"
 #include "engine/rows/quota.h"
@@ -50,6 +52,43 @@ std::string StepText(const SwitchStep& step) {
   return "";
 }
 
+std::string NodesText(const NodeSet& nodes) {
+  std::string text;
+  for (const NodeId node : nodes) text += Cat(" n", node.value());
+  return text;
+}
+
+std::string SwitchText(const SwitchMode& request) {
+  return Cat("switch to ", NameOf(request.to), request.force ? " by force" : "",
+             request.absent.empty() ? "" : " without", NodesText(request.absent));
+}
+
+std::string EntryText(GroupId group, const OriginEntry& entry);
+
+std::string LateText(GroupId group, const LateEntry& entry) {
+  const Match text{
+      [group](const LateWrites& late) {
+        std::vector<std::string> texts;
+        for (const OriginEntry& one : late.entries) {
+          if (!one.payload.empty()) texts.push_back(EntryText(group, one));
+        }
+        return Cat("late writes of era ", late.era, " up to ", late.origin.value(), ":",
+                   late.end.seq.value(), texts.empty() ? "" : ", ", JoinTexts(texts, ", "));
+      },
+      [](const SettleDebt& settle) {
+        return Cat("n", settle.node.value(), " settles era ", settle.era);
+      },
+      [](const CancelDebts& cancel) { return Cat("cancel the debts of n", cancel.node.value()); },
+      [](const SetFallback& set) {
+        return Cat(set.policy.is_allowed ? "allow" : "deny", " fallback");
+      },
+      [](const SetLeaving& leaving) {
+        return Cat("deny fallback to leaving nodes", NodesText(leaving.nodes));
+      },
+      [](const ClearLateList& clear) { return Cat("clear the late list up to ", clear.listed); }};
+  return std::visit(text, entry);
+}
+
 std::string EntryText(GroupId group, const Entry& entry) {
   const std::string_view bytes = entry.payload.bytes();
   if (IsCommand(entry.kind)) return CommandText(group, entry);
@@ -57,7 +96,9 @@ std::string EntryText(GroupId group, const Entry& entry) {
     if (const auto members = DecodeConfiguration(bytes); members.ok())
       return Cat("members ", Render(*members));
   } else if (entry.kind == EntryKind::kSwitchMode) {
-    if (const auto mode = DecodeSwitchMode(bytes)) return Cat("switch to ", NameOf(mode->to));
+    if (const auto mode = DecodeSwitchMode(bytes)) return SwitchText(*mode);
+  } else if (entry.kind == EntryKind::kLate) {
+    if (const auto late = DecodeLateEntry(bytes)) return LateText(group, *late);
   } else if (entry.kind == EntryKind::kSwitchStep) {
     if (const auto step = DecodeSwitchStep(bytes)) return StepText(*step);
   } else if (entry.kind == EntryKind::kExpire) {

@@ -42,6 +42,13 @@ WrittenRows RowsWrittenBy(const ReferenceModel& model, const Txn& txn, const Txn
   return RunReferenceTxn(txn, std::move(rows), rules).writes;
 }
 
+// In a strong era, it is a fallback write.
+bool IsOwnAppend(const Replica& replica, const AppendOrigin& append) {
+  if (const Era* const era = replica.era(append.group)) return era->own() == append.origin;
+  const Raft* const raft = replica.group(append.group);
+  return raft != nullptr && raft->mode().mode == Mode::kStrong && raft->mode().era == append.era;
+}
+
 }  // namespace
 
 void KeyChangeReader::ReadEntry(GroupId group, Index index, const Entry& entry,
@@ -90,8 +97,7 @@ std::vector<AppliedWrite> KeyChangeReader::Read(const Replica& replica, const Ef
   if (persist == nullptr) return writes;
   for (const LogRecord& record : persist->records) {
     const auto* const append = std::get_if<AppendOrigin>(&record);
-    const Era* const era = append == nullptr ? nullptr : replica.era(append->group);
-    if (era == nullptr || era->own() != append->origin) continue;
+    if (append == nullptr || !IsOwnAppend(replica, *append)) continue;
     std::uint64_t& logged = logged_[{append->group, append->era, append->origin}];
     std::uint64_t number = append->first.value();
     for (const OriginEntry& entry : append->entries) {
