@@ -9,7 +9,8 @@ constexpr HelpTopic kSubcommands[] = {
 from 0, uses seed S + i. The files take turns, by their `weight`. Prints the result, with a replay command for the first
 failures. The result does not depend on -j.
 
-  --example NAME    run a bundled example: starter, three_zones, or lying_disk or two_zones, which fail by design
+  --example NAME    run a bundled example: starter, three_zones, lost_zone, or lying_disk or two_zones, which fail
+                    by design
   --seeds N         total number of simulations (default 100)
   --first-seed S    seed of run 0 (default: random, and printed)
   -j N              worker processes (default: one per core)
@@ -105,8 +106,8 @@ explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --ou
     {"init", "[FILE] [--example NAME]", "write a scenario to start from",
      R"(Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
 
-  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lying_disk, or one for
-                    test: application, application_eventual, application_switch or application_harsh)",
+  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lost_zone, lying_disk,
+                    or one for test: application, application_eventual, application_switch or application_harsh)",
      R"(init my.json
 run my.json)"},
     {"replay", "FILE", "run one simulation, optionally with its trace",
