@@ -64,6 +64,7 @@ python_tests = {
   'inodes_test': [quorate, quorate_node],
   'io_errors_test': [quorate_node, hung_disk],
   'lag_and_switch_test': [quorate, quorate_node, hung_disk],
+  'late_deletes_test': [quorate_node],
   'late_recovery_test': [quorate_node],
   'login_test': [quorate_node],
   'monitoring_test': [quorate_node],
