@@ -44,6 +44,7 @@ class CacheLoader final : public RowLoader {
                      ReadNeed need) override;
   std::uint64_t LoadRange(const MapSpace& space, const RangeToLoad& range) override;
   std::uint64_t last_finished() const override { return finished_; }
+  bool is_idle() const { return queued_.empty() && begun_ == finished_; }
   bool TryWithoutDisk(absl::FunctionRef<void()> read) override {
     return read_ahead_.TryWithoutDisk(read);
   }
