@@ -303,6 +303,7 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   returned_values_ += slot.values_returned = values;
   batching_in_ = options;
   write.txn = std::move(execute.txn);
+  write.seen = TokenOf(slot.scope.group);
   if (execute.at_least) write.at_least = Payload(Encode(*execute.at_least));
   parts.writes.Add(context, options, std::move(write), slot.footprint);
   if (execute.shows_versions && !slot.uses_fallback)

@@ -10,12 +10,20 @@ bool MayUseFallback(const Execute& execute) {
          SuitsFallback(*execute.txn);
 }
 
+// An incoming snapshot may bring one.
+bool MayHaveOpenEra(const Raft& raft) { return raft.late().is_open() || raft.incoming(); }
+
 }  // namespace
+
+bool MayAwaitLateWrites(const Replica& replica, GroupId group) {
+  const Raft* const raft = replica.group(group);
+  return raft != nullptr && raft->mode().mode == Mode::kStrong && MayHaveOpenEra(*raft);
+}
 
 bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token) {
   const Raft* const raft = token.empty() ? nullptr : replica.group(group);
   Token decoded;
-  return raft != nullptr && raft->late().is_open() && Decode(token.bytes(), decoded) &&
+  return raft != nullptr && MayHaveOpenEra(*raft) && Decode(token.bytes(), decoded) &&
          LacksLateWrites(*raft, replica.catalogue(), decoded);
 }
 
@@ -35,9 +43,7 @@ KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Execute*
     case FallbackPhase::kOff:
       break;
   }
-  // An eventual era only lists late writes, so there is nothing to wait for.
-  if (!NamesLateWrites(replica, scope.group, seen) ||
-      replica.group(scope.group)->mode().mode != Mode::kStrong)
+  if (!NamesLateWrites(replica, scope.group, seen) || !MayAwaitLateWrites(replica, scope.group))
     return {};
   const bool has_quorum = replica.fallback().StatusOf(scope.group).phase != FallbackPhase::kActive;
   return has_quorum ? KeyPath{KeyPath::Kind::kWait, Refusal::kLatePending}

@@ -18,6 +18,8 @@ struct KeyPath {
 // `execute`: nullptr if the request cannot use fallback. `seen`: the connection's token.
 KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Execute* execute,
                       const Payload& seen);
+// Whether a request can have late writes to wait for. An eventual era only lists them.
+bool MayAwaitLateWrites(const Replica& replica, GroupId group);
 // Whether the encoded token names late writes that this node has not decided.
 bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token);
 

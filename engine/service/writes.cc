@@ -8,6 +8,7 @@
 #include "engine/full_disk.h"
 #include "engine/kv/txn_evaluator.h"
 #include "engine/service/consistency.h"
+#include "engine/service/fallback_gate.h"
 #include "engine/service/write_budget.h"
 
 namespace quorate::service {
@@ -199,6 +200,13 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
     if (uses_fallback) request->kind = RequestKind::kFallbackWrite;
     request->copies = copies;
     request->token = batch.writes.front().at_least;
+    // A switch without this node may have made a connection's earlier writes late since the batch was formed.
+    if (!uses_fallback && MayAwaitLateWrites(context.replica(), scope.group)) {
+      for (const PendingWrite& write : batch.writes) {
+        if (NamesLateWrites(context.replica(), scope.group, write.seen))
+          request->token = write.seen;
+      }
+    }
     if (const std::optional<WriteId>& id = batch.writes.front().request_id) {
       request->session = id->session;
       request->seq = id->seq;

@@ -34,6 +34,7 @@ struct PendingWrite {
   std::size_t bytes = 0;           // encoded
   std::size_t expected_bytes = 0;  // of the values that it returns
   Payload at_least = {};           // a token that the client brought
+  Payload seen = {};               // its connection's token
   std::optional<WriteId> request_id = {};
   bool is_alone = false;  // it is sent, and refused, by itself
   bool is_only_puts = false;
