@@ -187,4 +187,38 @@ std::size_t FallbackCheck::EntriesThatPut(GroupId group, const std::string& key,
   return count;
 }
 
+void FallbackContentCheck::OnRequests(NodeId node, const ClientRequests& requests) {
+  for (const ClientRequest& request : requests.requests) {
+    writes_.erase({node, request.id});  // of an earlier boot
+    if (request.kind == RequestKind::kFallbackWrite) writes_[{node, request.id}] = request;
+  }
+}
+
+void FallbackContentCheck::OnReply(NodeId node, RequestId id, const Outcome& outcome) {
+  const auto taken = writes_.extract({node, id});
+  if (taken.empty() || !outcome.by_fallback || outcome.kind != OutcomeKind::kDone) return;
+  const ClientRequest& request = taken.mapped();
+  TxnBatch batch;
+  Token token;
+  DecodeTxnBatch(TxnBatchOf(request.payload.bytes()).value_or(""), batch);
+  Decode(outcome.token.bytes(), token);
+  std::map<std::string, KeyWrite> due;
+  for (const Txn& txn : batch.txns) {
+    for (const auto& [key, row] : RunReferenceTxn(txn, {}, {.clock = batch.clock}).writes)
+      due[key] = row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key};
+  }
+  const bool is_stored = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
+    const std::uint64_t seq = token.seen.Of(log.origin).value();
+    return log.era == EraId{request.group, token.era} && seq > 0 && seq <= log.entries.size() &&
+           std::ranges::equal(log.entries[seq - 1].writes, due,
+                              [](const auto& stored, const auto& wanted) {
+                                return stored.second.write == wanted.second;
+                              });
+  });
+  verdicts_.Expect(Check::kFallbackResult, is_stored, [&] {
+    return absl::StrCat("n", node.value(), " g", request.group.value(), ": the fallback entry ",
+                        Render(token.seen), " differs from the writes that it acknowledges");
+  });
+}
+
 }  // namespace quorate::sim

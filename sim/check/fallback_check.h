@@ -61,4 +61,19 @@ class FallbackCheck {
   std::vector<Log> logs_;
 };
 
+// The entry of an acknowledged batch holds exactly what the batch writes.
+class FallbackContentCheck {
+ public:
+  FallbackContentCheck(Verdicts& verdicts, const FallbackCheck& fallback)
+      : verdicts_(verdicts), fallback_(fallback) {}
+
+  void OnRequests(NodeId node, const ClientRequests& requests);
+  void OnReply(NodeId node, RequestId id, const Outcome& outcome);
+
+ private:
+  Verdicts& verdicts_;
+  const FallbackCheck& fallback_;
+  std::map<std::pair<NodeId, RequestId>, ClientRequest> writes_;
+};
+
 }  // namespace quorate::sim

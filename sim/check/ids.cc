@@ -161,14 +161,15 @@ constexpr CheckRow kCheckRows[] = {
      "the era and epoch that a node reports never decrease, across restarts; a request that names "
      "a mode or an epoch is served in it"},
     {Check::kFence, "SW-3",
-     "a fenced node accepts no writes, and an eventual era keeps its members and ends only once "
-     "all of them are fenced and hold exactly the cut"},
+     "a fenced node accepts no writes, and an eventual era keeps its members and ends only "
+     "once all but its absentees are fenced and hold exactly the cut"},
     {Check::kCut, "SW-4",
-     "an eventual era ends with every entry that any member reported holding, and with no entry "
-     "that was never created"},
+     "an eventual era ends with every entry that any member but an absentee reported holding, "
+     "with a majority of its voters, and with no entry that was never created"},
     {Check::kFate, "SW-7",
-     "an acknowledged eventual write is an entry with the requested content, is on as many disks "
-     "as requested, and remains on a disk or in the state that the next era starts with"},
+     "an acknowledged eventual write is an entry with the requested content, is on as many "
+     "disks as requested, and remains on a disk or in the state that the next era starts with; "
+     "only absentees hold what that state lacks, and never a quorum write"},
     {Check::kVectorStays, "SW-9",
      "a replica holds every entry of an eventual era that it reported holding, across restarts"},
     {Check::kMergeOfVector, "SW-16",
@@ -178,8 +179,8 @@ constexpr CheckRow kCheckRows[] = {
      "tombstones and entries of an eventual era are removed only once enough members hold them, "
      "and no later entry is as old as a removed tombstone"},
     {Check::kGarbageIsCollected, "GC-1",
-     "once all members are healed, they remove the tombstones and expired rows of a namespace in "
-     "time"},
+     "once all members are healed, they remove the tombstones, expired rows and retained logs "
+     "of a namespace in time"},
     {Check::kStoredRows, "STUB-1",
      "each stored row of an eventual era has the rank of the latest merged write, and is a stub "
      "exactly if the log has stripped it"},
@@ -206,8 +207,8 @@ constexpr CheckRow kCheckRows[] = {
      "fallback serves only where it is allowed, and only key reads, plain puts and deletes of "
      "unpinned connections"},
     {Check::kFallbackResult, "FALLBACK-2",
-     "fallback shows the applied state under the node's undecided writes, and only durable "
-     "ones"},
+     "fallback stores what it acknowledges, and shows the applied state under the node's "
+     "undecided writes, and only durable ones"},
     {Check::kFallbackBase, "FALLBACK-3",
      "the base of a fallback write is the index as of which its node showed that key"},
     {Check::kOneDot, "SW-20",
@@ -376,8 +377,8 @@ constexpr CheckRow kCheckRows[] = {
      "eventual writes with future timestamps"},
     {Check::kAnswerInTime, "LIVE-2", "a client's operation is answered in time"},
     {Check::kConvergenceInTime, "LIVE-3",
-     "the logs and states of the healed core converge in time, and every log is compacted to its "
-     "limit"},
+     "the logs and states of the healed core converge in time, its late writes are decided and "
+     "its debts settled, and every log is compacted to its limit"},
     {Check::kProgressInCalm, "LIVE-4",
      "a group makes progress in time during faults, whenever no lasting fault is active or the "
      "nodes and links of a quorum are healthy"},

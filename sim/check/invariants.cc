@@ -17,6 +17,7 @@ struct Invariants::Parts : Checkers {
         era_rows(verdicts, eras),
         conflicts(verdicts, eras),
         late_writes(verdicts, eras),
+        fallback_contents(verdicts, late_writes.fallback()),
         expiry(verdicts, options.era.clock.bound),
         timestamp_lag(verdicts, options.era.clock.bound),
         upgrade(verdicts) {}
@@ -26,6 +27,7 @@ struct Invariants::Parts : Checkers {
   EraRowsCheck era_rows;
   ConflictCheck conflicts;
   LateWriteCheck late_writes;
+  FallbackContentCheck fallback_contents;
   ExpiryCheck expiry;
   TimestampLagCheck timestamp_lag;
   UpgradeCheck upgrade;
@@ -96,6 +98,8 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
                              const Input* input, const Effects& effects) {
   parts_->OnStep({parts_->At(id), touched, whole, input}, effects);
   if (!parts_->late_writes.is_used()) return;
+  if (const auto* const requests = std::get_if<ClientRequests>(input))
+    parts_->fallback_contents.OnRequests(id, *requests);
   for (const Effect& effect : effects) {
     const auto* const persist = std::get_if<Persist>(&effect);
     if (persist == nullptr) continue;
@@ -158,6 +162,7 @@ void Invariants::OnFrameCame(NodeId id, const Frame& frame) {
 
 void Invariants::OnReplyLeft(NodeId id, RequestId request, const Outcome& outcome) {
   parts_->eras.OnReply(id, request, outcome);
+  parts_->fallback_contents.OnReply(id, request, outcome);
   parts_->standings.OnReply(id, request, outcome);
   parts_->requests.OnReplyLeft(id, request, outcome);
 }

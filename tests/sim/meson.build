@@ -85,6 +85,7 @@ sim_tests = [
   'world_damage_test',
   'headline_test',
   'every_fault_test',
+  'check_late_writes_test',
   'check_outages_test',
 ]
 
