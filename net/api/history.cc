@@ -23,6 +23,7 @@ Expected<service::Result> FinishHistoryWrite(const NodeContext& node,
     answer.status = history::Status::kMalformed;
   if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
     return result;
+  if (answer.status == history::Status::kLateWrites) return HistoryError(answer.status);
   return GenericError(
       absl::StrCat("ns=", NameOfSpace(node, result.group),
                    ": the history refused the request: ", history::NameOf(answer.status)));
