@@ -5,9 +5,18 @@
 namespace quorate {
 
 std::vector<ReadinessCheck> CheckReadiness(const NodeContext& node) {
-  std::vector<ReadinessCheck> checks = {{"disk", node.view.WhyNodeNotReady()},
-                                        {"catalogue", node.view.WhyNotReady(kSystemGroup)}};
-  for (const auto& [group, name] : node.view.Namespaces())
+  std::vector<ReadinessCheck> checks = {{"disk", node.view.WhyNodeNotReady()}};
+  std::vector<NamespaceName> namespaces = node.view.Namespaces();
+  const auto needs_quorum = [&node](const NamespaceName& one) {
+    return node.view.LateOf(one.id).fallback.phase != FallbackPhase::kActive;
+  };
+  // The other groups have no quorum either, and would keep clients away from a node in fallback.
+  if (std::ranges::all_of(namespaces, needs_quorum)) {
+    checks.push_back({"catalogue", node.view.WhyNotReady(kSystemGroup)});
+  } else {
+    std::erase_if(namespaces, needs_quorum);
+  }
+  for (const auto& [group, name] : namespaces)
     checks.push_back({"namespace " + name, node.view.WhyNotReady(group)});
   return checks;
 }

@@ -13,7 +13,7 @@ struct ReadinessCheck {
   const char* problem = nullptr;  // nullptr: none
 };
 
-// The disk, the catalogue, and each namespace.
+// The disk, the catalogue, and each namespace. If any is in fallback: the disk, and only those.
 std::vector<ReadinessCheck> CheckReadiness(const NodeContext& node);
 bool IsReady(const NodeContext& node);
 // The disk, the catalogue, and each eventual namespace. None of these needs a quorum.

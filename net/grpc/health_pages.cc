@@ -24,10 +24,11 @@ std::vector<HealthCheck> ChecksOfReadyz(const NodeContext& node) {
   const std::vector<ReadinessCheck> readiness = CheckReadiness(node);
   const auto failed = std::ranges::find_if(readiness, &ReadinessCheck::problem);
   const char* const unserved = WhyEtcdIsNotServed(node);
-  return {{"data_corruption", is_damaged ? "the replica is being repaired" : nullptr},
-          {"serializable_read", !raft || raft->is_loading ? "the replica is loading" : unserved},
-          {"linearizable_read", failed == readiness.end() ? unserved : failed->problem},
-          {"non_learner", is_learner ? "this node does not vote yet" : nullptr}};
+  return {
+      {"data_corruption", is_damaged ? "the replica is being repaired" : nullptr},
+      {"serializable_read", !raft || raft->is_loading ? "the replica is loading" : unserved},
+      {"linearizable_read", failed == readiness.end() ? WhyEtcdIsNotReady(node) : failed->problem},
+      {"non_learner", is_learner ? "this node does not vote yet" : nullptr}};
 }
 
 bool HasParameter(std::string_view query, const std::string& start) {
@@ -47,6 +48,12 @@ const char* WhyEtcdIsNotServed(const NodeContext& node) {
   return state->history() == nullptr ? "the etcd namespace has no history" : nullptr;
 }
 
+const char* WhyEtcdIsNotReady(const NodeContext& node) {
+  if (const char* const unserved = WhyEtcdIsNotServed(node)) return unserved;
+  const std::optional<GroupId> group = node.view.FindNamespace(node.settings.etcd_namespace);
+  return group ? node.view.WhyNotReady(*group) : nullptr;
+}
+
 bool IsHealthPath(std::string_view path) {
   const std::string_view root = path.substr(0, path.find('/', 1));
   return path == "/health" || root == "/livez" || root == "/readyz";
@@ -57,7 +64,7 @@ std::optional<HealthPage> HealthPageAt(const NodeContext& node, std::string_view
   if (!IsHealthPath(path)) return std::nullopt;
   if (path == "/health") {
     const bool is_healthy = HasParameter(query, "serializable=true&") ||
-                            (IsReady(node) && WhyEtcdIsNotServed(node) == nullptr);
+                            (IsReady(node) && WhyEtcdIsNotReady(node) == nullptr);
     return HealthPage{is_healthy, is_healthy ? R"({"health":"true"})" : R"({"health":"false"})",
                       true};
   }

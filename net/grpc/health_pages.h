@@ -19,6 +19,8 @@ struct HealthPage {
 
 // Why even a ready node refuses etcd's calls. nullptr: it serves them, or has no etcd_namespace.
 const char* WhyEtcdIsNotServed(const NodeContext& node);
+// The same, or why its replica is not ready. A node in fallback is ready without that.
+const char* WhyEtcdIsNotReady(const NodeContext& node);
 
 bool IsHealthPath(std::string_view path);
 // `query`: what follows the "?". nullopt: there is no such page.

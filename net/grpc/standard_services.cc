@@ -24,7 +24,7 @@ health::HealthCheckResponse HealthOfService(const NodeContext& node, const std::
   } else {
     // The empty name stands for all services.
     const bool needs_etcd = !service.starts_with("quorate.") && !service.starts_with("grpc.");
-    const bool serves = IsReady(node) && (!needs_etcd || WhyEtcdIsNotServed(node) == nullptr);
+    const bool serves = IsReady(node) && (!needs_etcd || WhyEtcdIsNotReady(node) == nullptr);
     response.set_status(serves ? health::HealthCheckResponse::SERVING
                                : health::HealthCheckResponse::NOT_SERVING);
   }
