@@ -159,7 +159,7 @@ class Outage {
   }
 
   // Returns the number of failed checks.
-  int Run(Form form) {
+  int Run(Form form, nlohmann::ordered_json& reports) {
     ClientOf(0).Ask({"NS.CREATE", name_, is_fallback_ ? "strong" : "eventual"});
     if (is_fallback_) ClientOf(0).Ask({"NS.FALLBACK", name_, "ALLOW", "AFTER", "1000"});
     for (std::size_t i = 0; i < nodes_.size(); ++i) RowsAt(i);
@@ -169,7 +169,7 @@ class Outage {
     clients.StopContending();
     Need(cluster_.CutOff(0));
     Drain(clients);
-    return Report(Judge(clients.Stop()), clients.lock_grants(), form);
+    return Report(Judge(clients.Stop()), clients.lock_grants(), form, reports);
   }
 
  private:
@@ -280,16 +280,17 @@ class Outage {
     return broken;
   }
 
-  int Report(const std::vector<std::string>& broken, std::uint64_t lock_grants, Form form) {
+  int Report(const std::vector<std::string>& broken, std::uint64_t lock_grants, Form form,
+             nlohmann::ordered_json& reports) {
     if (form == Form::kJson) {
-      PrintJsonLine({{"outage", label_},
-                     {"node", NodeAt(0).number},
-                     {"kills", kills_},
-                     {"visible", counts_.visible},
-                     {"overwritten", counts_.overwritten},
-                     {"listed", counts_.listed},
-                     {"lock_grants", lock_grants},
-                     {"broken", broken}});
+      reports.push_back({{"outage", label_},
+                         {"node", NodeAt(0).number},
+                         {"kills", kills_},
+                         {"visible", counts_.visible},
+                         {"overwritten", counts_.overwritten},
+                         {"listed", counts_.listed},
+                         {"lock_grants", lock_grants},
+                         {"broken", broken}});
       return static_cast<int>(broken.size());
     }
     std::string line = absl::StrCat(is_fallback_ ? "fallback on" : "switch without", " node ",
@@ -325,7 +326,8 @@ bool SupportsOutages(const DevCluster& cluster) {
 
 }  // namespace
 
-absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& settings, Form form) {
+absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& settings, Form form,
+                                  nlohmann::ordered_json& reports) {
   int broken = 0;
   try {
     if (settings.outages > 0 && !SupportsOutages(cluster)) {
@@ -334,7 +336,7 @@ absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& set
     }
     for (std::int64_t round = 1; round <= settings.outages; ++round) {
       for (const OutageKind kind : {OutageKind::kWithout, OutageKind::kFallback})
-        broken += Outage(cluster, kind, round, settings.seed).Run(form);
+        broken += Outage(cluster, kind, round, settings.seed).Run(form, reports);
     }
   } catch (const Failure& failure) {
     if (WasInterrupted()) return absl::CancelledError("interrupted");

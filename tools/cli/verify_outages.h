@@ -9,7 +9,8 @@
 
 namespace quorate::cli {
 
-// Prints a line for each outage. Returns the number of failed checks.
-absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& settings, Form form);
+// Prints a line for each outage, or with --json only adds it to `reports`. Returns the number of failed checks.
+absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& settings, Form form,
+                                  nlohmann::ordered_json& reports);
 
 }  // namespace quorate::cli

@@ -36,7 +36,8 @@ int RunVerify(Args args, Form form) {
   HearInterrupts();
   DevCluster cluster = BringUp(wanted, 7501);
   absl::StatusOr<int> broken = Verify(cluster, settings, form);
-  if (broken.ok() && *broken == 0) broken = VerifyOutages(cluster, settings, form);
+  nlohmann::ordered_json outages = nlohmann::ordered_json::array();
+  if (broken.ok() && *broken == 0) broken = VerifyOutages(cluster, settings, form, outages);
   BringDown(cluster);
   if (absl::IsCancelled(broken.status())) {
     std::filesystem::remove_all(cluster.folder(), error);
@@ -48,7 +49,9 @@ int RunVerify(Args args, Form form) {
   }
   if (*broken == 0) std::filesystem::remove_all(cluster.folder(), error);
   if (form == Form::kJson) {
-    PrintJsonLine({{"broken", *broken}, {"folder", *broken == 0 ? "" : cluster.folder()}});
+    PrintJsonLine({{"broken", *broken},
+                   {"folder", *broken == 0 ? "" : cluster.folder()},
+                   {"outages", outages}});
   } else if (*broken == 0) {
     std::puts("all checks passed");
   } else {
