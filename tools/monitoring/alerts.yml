@@ -51,7 +51,7 @@ groups:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
           description: The node accepts no writes. Free space, or check the disk.
       - alert: QuorateAlarm
-        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable"} == 1
+        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable|former_cluster|fallback_active|fallback_filling|late_writes_owed|late_writes_listed"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -256,3 +256,34 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a namespace that no member can repair"
           description: Delete nothing. quorate health names the namespace; follow disaster-recovery.md.
+      - alert: QuorateFormerCluster
+        expr: quorate_alarm{alarm="former_cluster"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears from a member of the cluster that it was forced from"
+          description: Both clusters can grant the same lock. Stop the old members; see disaster-recovery.md.
+      - alert: QuorateFallbackActive
+        expr: quorate_alarm{alarm="fallback_active"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} accepts writes without a quorum"
+          description: Restore the quorum, and keep the disk of this node. See lost-zone.md.
+      - alert: QuorateFallbackFilling
+        expr: quorate_alarm{alarm="fallback_filling"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has used half of its memory for fallback writes"
+          description: Restore the quorum before it refuses writes.
+      - alert: QuorateLateWritesOwed
+        expr: quorate_alarm{alarm="late_writes_owed"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} waits for the late writes of a member"
+          description: quorate health names the member. Reconnect it, or remove it with --lost.
+      - alert: QuorateLateWritesListed
+        expr: quorate_alarm{alarm="late_writes_listed"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has acknowledged writes that were not applied"
+          description: Review them with quorate ns conflicts --late, and clear the list.

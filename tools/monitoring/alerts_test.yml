@@ -520,3 +520,63 @@ tests:
             exp_annotations:
               summary: bad has a namespace that no member can repair
               description: Delete nothing. quorate health names the namespace; follow disaster-recovery.md.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="former_cluster"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateFormerCluster, eval_time: 0m, exp_alerts: []}
+      - alertname: QuorateFormerCluster
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: former_cluster, severity: critical}
+            exp_annotations:
+              summary: bad hears from a member of the cluster that it was forced from
+              description: Both clusters can grant the same lock. Stop the old members; see disaster-recovery.md.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="fallback_active"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateFallbackActive, eval_time: 0m, exp_alerts: []}
+      - alertname: QuorateFallbackActive
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: fallback_active, severity: critical}
+            exp_annotations:
+              summary: bad accepts writes without a quorum
+              description: Restore the quorum, and keep the disk of this node. See lost-zone.md.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="fallback_filling"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateFallbackFilling, eval_time: 0m, exp_alerts: []}
+      - alertname: QuorateFallbackFilling
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: fallback_filling, severity: critical}
+            exp_annotations:
+              summary: bad has used half of its memory for fallback writes
+              description: Restore the quorum before it refuses writes.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="late_writes_owed"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateLateWritesOwed, eval_time: 10m, exp_alerts: []}
+      - alertname: QuorateLateWritesOwed
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: late_writes_owed, severity: warning}
+            exp_annotations:
+              summary: bad waits for the late writes of a member
+              description: quorate health names the member. Reconnect it, or remove it with --lost.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="late_writes_listed"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateLateWritesListed, eval_time: 0m, exp_alerts: []}
+      - alertname: QuorateLateWritesListed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: late_writes_listed, severity: warning}
+            exp_annotations:
+              summary: bad has acknowledged writes that were not applied
+              description: Review them with quorate ns conflicts --late, and clear the list.
