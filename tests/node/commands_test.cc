@@ -192,7 +192,7 @@ TEST(Commands, SayExactlyWhatTheyWant) {
   EXPECT_EQ(talk.Say({"NS.QUOTA", "default", "1", "0"}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"SET", "other", "1"}).substr(0, 10), "-OVERQUOTA");
   EXPECT_EQ(talk.Send("SET k 5\r\nSET other 1\r\n").substr(0, 15), "+OK\r\n-OVERQUOTA");
-  EXPECT_EQ(talk.Say({"NS.CONFLICTS", "default"}).substr(0, 2), "%6");
+  EXPECT_EQ(talk.Say({"NS.CONFLICTS", "default"}).substr(0, 2), "%8");
 }
 
 TEST(Commands, CountARange) {

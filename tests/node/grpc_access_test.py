@@ -39,7 +39,8 @@ METHODS = {
     'writer': {'quorate.v1.KV': 'Put Delete Txn Compact GrantLease RenewLease RevokeLease',
                'etcdserverpb.KV': 'Put DeleteRange Txn Compact', 'etcdserverpb.Lease': 'LeaseGrant LeaseRevoke LeaseKeepAlive',
                'v3lockpb.Lock': 'Lock Unlock', 'v3electionpb.Election': 'Campaign Proclaim Resign'},
-    'owner': {'quorate.v1.Namespaces': 'Create Drop CheckSwitch StartSwitch FollowSwitch AbortSwitch SetQuota SetHistory',
+    'owner': {'quorate.v1.Namespaces': 'Create Drop CheckSwitch StartSwitch FollowSwitch AbortSwitch SetQuota SetHistory '
+                                       'PlanSwitch Fallback ClearLateWrites',
               'etcdserverpb.Maintenance': 'Snapshot Defragment MoveLeader'},
 }
 REQUESTS = {

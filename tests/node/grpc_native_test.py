@@ -204,6 +204,15 @@ class NativeTest(unittest.TestCase):
         self.assertEqual(failure(namespaces.Drop, namespace='default'), refused('INVALID_ARGUMENT', 'ERR'))
         self.assertEqual(failure(namespaces.Drop)[::2], ('NOT_FOUND', 'not-applied'))
 
+    def test_fallback_policy(self):
+        ns, namespaces = self.namespace(), self.one.namespaces
+        self.assertEqual(failure(namespaces.Fallback, **ns)[0], 'INVALID_ARGUMENT')
+        self.assertEqual(enum_name(namespaces.PlanSwitch(**ns, mode='EVENTUAL'), 'mode'), 'STRONG')
+        self.assertIn('only pinned', namespaces.Fallback(**ns, action='ALLOW', after_ms=600_000).warning)
+        wait_until(lambda: namespaces.Inspect(**ns).fallback.after_ms == 600_000, 'fallback is allowed')
+        self.assertEqual(failure(namespaces.PlanSwitch, **ns, mode='EVENTUAL', force=True)[0], 'INVALID_ARGUMENT')
+        self.assertEqual(namespaces.ClearLateWrites(**ns).records, 0)
+
     def test_switching_with_a_watch(self):
         ns, namespaces = self.namespace(history=True), self.one.namespaces
         self.two.kv.Put(**ns, key=b'k1', value=b'strong')

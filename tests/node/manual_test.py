@@ -65,6 +65,11 @@ class FirstStepsTest(unittest.TestCase):
         check_page(QUICK_START)
 
 
+class RunbookTest(unittest.TestCase):
+    def test_a_lost_zone(self):
+        check_page(ROOT / 'docs/operate/lost-zone.md')
+
+
 class GuidesTest(unittest.TestCase):
     def test_every_other_guide(self):
         for path in sorted(set(RECIPES.parent.glob('*.md')) - {QUICK_START, RECIPES, RECIPES.with_name('comparison.md')}):

@@ -44,6 +44,7 @@ shell_tests = {
   'client_tls_test': [quorate, quorate_node],
   'cluster_test': [quorate, quorate_node],
   'members_test': [quorate, quorate_node],
+  'verify_outages_test': [quorate],
   'verify_test': [quorate],
 }
 python_tests = {
@@ -121,6 +122,7 @@ one_case = {
   'partition_space_test': 'PartitionSpaceTest.test_distinct_keys',
   'lag_and_switch_test': 'ReportsTest.test_a_member_is_away',
   'late_recovery_test': 'LateRecoveryTest.test_a_new_cluster_gets_the_late_writes_of_its_directories',
+  'late_writes_test': 'LateWritesTest.test_both_kinds_are_applied_or_listed_after_a_kill',
   'rebuild_test': 'RebuildTest.test_different_keys_of_compacted_logs',
   'reclaim_test': 'ReclaimTest.test_drop',
   'repair_test': 'RepairTest.test_a_deleted_store_raises_the_alarm_until_it_is_rebuilt',
@@ -162,6 +164,7 @@ grpc_tests = {
   'grpc_watch_parts_test': [quorate_node],
   'history_spans_test': [quorate_node],
   'history_test': [quorate, quorate_node],
+  'late_writes_test': [quorate, quorate_node],
   'peer_address_test': [quorate, quorate_node],
   'protocols_test': [quorate_node],
   'requests_test': [quorate_node],
@@ -176,7 +179,7 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
   foreach suite, members : members_of_suites
     suites += name in members ? [suite] : []
   endforeach
-  suites += name in one_case or name == 'mtu_test' ? ['node-long'] : []
+  suites += name in one_case or name in ['mtu_test', 'verify_outages_test'] ? ['node-long'] : []
   if name in one_case
     test(name + '_case', isolated, args: [command, programs, one_case[name]], kwargs: real_nodes + {'suite': 'node-case'})
   endif
@@ -197,6 +200,7 @@ if find_program('etcd', required: false).found() and find_program('etcdctl', req
   foreach name, case : {'first_steps_test': 'FirstStepsTest', 'guides_test': 'GuidesTest', 'recipes_test': 'RecipesTest'}
     test(name, isolated, args: [grpc_python.full_path(), files('manual_test.py'), quorate, quorate_node, quorate_sim, case], kwargs: real_nodes)
   endforeach
+  test('lost_zone_test', isolated, args: [grpc_python.full_path(), files('manual_test.py'), quorate, quorate_node, quorate_sim, 'RunbookTest'], kwargs: real_nodes + {'suite': ['node', 'node-long']})
   foreach name : ['AccessTest', 'CopyTest', 'FollowTest', 'InterruptionTest', 'LoadTest']
     test('import_test_' + name, isolated, args: [grpc_python.full_path(), files('import_test.py'), quorate, quorate_node, name], kwargs: real_nodes)
   endforeach

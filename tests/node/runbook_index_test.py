@@ -43,6 +43,11 @@ RUNBOOKS = {
         'Disk space without a majority': 'partition_space_test.py',
         'Backups without a quorum': 'no_quorum_test.py:a_lone_node',
     },
+    'lost-zone.md': {
+        **dict.fromkeys(['A lost zone', '1. Prepare', '2. Switch to strong without the zone', '3. Write without a quorum',
+                         '4. Bring the zones back', '5. Review the late list'], 'manual_test.py:a_lost_zone'),
+        'If the zone does not return': 'late_writes_test.py:a_lost_member late_writes_test.py:a_lost_majority',
+    },
     'members.md': {
         'Membership': 'runbooks_test.py:add_and_remove runbooks_test.py:replace_a runbooks_test.py:move runbooks_test.py:remove',
         'Refused and pending changes': 'availability_test.py:a_removal availability_test.py:a_pending '

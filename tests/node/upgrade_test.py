@@ -271,8 +271,15 @@ class UpgradeTest(unittest.TestCase):
             self.restart(node, program, is_killed)
             wait_for_cluster_version(self.cluster, OLD_VERSION)
             self.assertEqual({self.large_mset(one).split()[0] for one in self.cluster.ids}, {'OK' if OLD_VERSION >= 3 else 'TOOBIG'})
+        outage_commands = [('NS.MODE', 'carts', 'strong', 'WITHOUT', 3), ('NS.FALLBACK', 'default', 'ALLOW')]
+        with self.cluster.client(1) as client:
+            for command in outage_commands if OLD_VERSION < 6 else []:
+                self.assertRegex(client(*command), f'^ERR .* requires cluster version 6, and the cluster is at version {OLD_VERSION}')
         self.restart(3, NEW)
         wait_for_cluster_version(self.cluster, NEW_VERSION)
+        with self.cluster.client(1) as client:
+            for command in outage_commands:
+                client.retry(*command, 'CHECK')
         self.assertEqual({self.large_mset(node) for node in self.cluster.ids}, {'OK'})
         for node in self.cluster.ids:
             if NEW_VERSION > OLD_VERSION:

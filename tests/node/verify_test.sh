@@ -5,7 +5,7 @@ set -eu
 quorate=$(realpath "$1")
 work=$(mktemp -d)
 cd "$work"
-"$quorate" verify --phases 3 --seconds 5 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
+"$quorate" verify --phases 3 --seconds 5 --outages 0 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
 grep ' [1-9][0-9][0-9]* transactions, .* [1-9][0-9][0-9]* multi-key commands, .* [1-9][0-9]* lock grants\?,' out || { cat out; exit 1; }
 
 "$quorate" verify --damage --phases 1 --seconds 8 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
@@ -19,7 +19,7 @@ kill -TERM $verify
 code=0
 wait $verify || code=$?
 [ $code -eq 130 ] && [ ! -e quorate-verify ] || { echo "FAILED: it has left something, and ended with $code"; cat out; exit 1; }
-"$quorate" verify --phases 1 --seconds 1 --port 17501 --json >out # its nodes are gone, too
+"$quorate" verify --phases 1 --seconds 1 --outages 0 --port 17501 --json >out # its nodes are gone, too
 tail -n 1 out | grep -q '"broken":0' || { cat out; exit 1; }
 
 # Behind its back, rows of the first phase go and others change.

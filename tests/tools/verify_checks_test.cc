@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tools/cli/verify_fates.h"
+
 namespace quorate::cli {
 namespace {
 
@@ -175,6 +177,35 @@ TEST(LockCheck, RejectsAFencingNumberThatRepeatsOrFalls) {
   EXPECT_TRUE(Finds(history, "fencing number 4 was issued twice"));
   history.grants[1].fence = 5;
   EXPECT_TRUE(Finds(history, "holder 3 came after holder 2"));
+}
+
+TEST(OutageFates, EachAcknowledgedWriteIsCountedOnce) {
+  FateCounts counts;
+  EXPECT_EQ(JudgeFates({.local = {{"a"}, {"b"}}, .final_value = "b"}, counts), "");
+  EXPECT_EQ(JudgeFates({.local = {{"a"}, {std::nullopt, OutageWrite::Reply::kUnknown}}}, counts),
+            "");
+  EXPECT_EQ(JudgeFates({{{"a"}}, {{"s"}}, "s", {"a"}}, counts), "");
+  EXPECT_EQ(counts.visible, 2U);
+  EXPECT_EQ(counts.overwritten, 2U);
+  EXPECT_EQ(counts.listed, 1U);
+}
+
+TEST(OutageFates, EachViolationIsFound) {
+  const auto kind = [](const OutageKey& key) {
+    FateCounts counts;
+    const std::string why = JudgeFates(key, counts);
+    return why.substr(0, why.find(':'));
+  };
+  const OutageWrite::Reply refused = OutageWrite::Reply::kNotApplied;
+  EXPECT_EQ(kind({.local = {{"a"}}}), "LOST");
+  EXPECT_EQ(kind({.local = {{"a"}, {std::nullopt, refused}}}), "LOST");
+  EXPECT_EQ(kind({.local = {{"a"}, {"b"}}, .final_value = "a"}), "LOST");
+  EXPECT_EQ(kind({{{"a"}}, {{"s"}}, "s"}), "LOST");
+  EXPECT_EQ(kind({{{"a"}}, {{std::nullopt}}, "a"}), "LOST");
+  EXPECT_EQ(kind({{{"a"}}, {}, "a", {"a"}}), "DECIDED TWICE");
+  EXPECT_EQ(kind({{{"a", refused}}, {}, "a"}), "PHANTOM");
+  EXPECT_EQ(kind({.listed = {"a"}}), "PHANTOM");
+  EXPECT_EQ(kind({.strong = {{"one"}, {"two"}}, .final_value = "two"}), "GRANTED TWICE");
 }
 
 }  // namespace
