@@ -32,6 +32,14 @@ bool IsPlainRequest(const SubmittedRequest& submitted) {
 
 }  // namespace
 
+void FallbackCheck::OnLogDamaged(NodeId node) {
+  for (Log& log : logs_) {
+    for (Logged& logged : log.entries) {
+      for (auto& one : logged.writes) one.second.may_be_unreadable |= log.node == node;
+    }
+  }
+}
+
 void FallbackCheck::OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& append) {
   const EraId era{append.group, append.era};
   auto log = std::ranges::find_if(
@@ -118,6 +126,7 @@ void FallbackCheck::OnReply(NodeId node, GroupId group, RequestKind kind, const 
   for (const auto& one : logged.writes) {
     const Write* const before =
         InOverlay(log, OriginSeq(seq.value() - 1), one.first, outcome.serial, model);
+    if (before != nullptr && before->may_be_unreadable) continue;
     const Version seen =
         before == nullptr ? Version{log->era.era, outcome.serial.value(), 0xffff} : before->base;
     verdicts_.Expect(Check::kFallbackBase, one.second.base == seen, [&] {
@@ -159,6 +168,7 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   for (const ReplyRow& row : RowsSeenBy(txn, std::get<TxnResult>(result.body))) {
     KeyWrite due{row.key};
     if (const Write* const own = InOverlay(log, seq, row.key, applied, model)) {
+      if (own->may_be_unreadable) continue;
       due = own->write;
     } else if (const auto stored = rows.find(row.key); stored != rows.end()) {
       due = {row.key, stored->second.value, stored->second.expiry_ms};

@@ -18,6 +18,7 @@ class FallbackCheck {
   struct Write {
     KeyWrite write;
     Version base;
+    bool may_be_unreadable = false;
   };
   struct Logged {
     OriginEntry entry;
@@ -34,6 +35,8 @@ class FallbackCheck {
 
   explicit FallbackCheck(Verdicts& verdicts) : verdicts_(verdicts) {}
 
+  // An overlay that is rebuilt may lack what the node has written so far.
+  void OnLogDamaged(NodeId node);
   void OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& append);
   void OnDurable(NodeId node, PersistSeq upto);
   void OnCrash(NodeId node, PersistSeq surviving);

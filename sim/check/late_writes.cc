@@ -239,6 +239,7 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
                                 const Token& seen) {
   const Group* const group = Find(submitted.group);
   const Outcome& outcome = result.outcome;
+  if (outcome.by_fallback && damaged_.contains(submitted.node)) return;
   Token shown;
   Decode(outcome.token.bytes(), shown);
   if (group == nullptr || (!outcome.token.empty() && eras_.IsKnown({submitted.group, shown.era})))

@@ -32,7 +32,10 @@ class LateWriteCheck {
   void OnRecord(NodeId node, PersistSeq seq, const LogRecord& record,
                 absl::FunctionRef<Index(GroupId)> flushed);
   void OnWiped(NodeId node) { wiped_.insert(node); }
-  void OnLogDamaged(NodeId node) { damaged_.insert(node); }
+  void OnLogDamaged(NodeId node) {
+    damaged_.insert(node);
+    fallback_.OnLogDamaged(node);
+  }
   // `list`: the replica's records; nullopt: they cannot be read.
   void OnState(NodeId node, GroupId group, Index applied, const LateState& state,
                const std::optional<LateModel::List>& list);
