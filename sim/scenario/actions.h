@@ -556,7 +556,6 @@ struct OperationAction {
       check(members.add != members.remove, "add", "must be another node");
     check(switching.without.empty() || mode != Mode::kEventual, "without",
           "is only for a switch to strong");
-    check(!switching.force || mode != Mode::kStrong, "force", "is only for a switch to eventual");
   }
   bool operator==(const OperationAction&) const = default;
 };

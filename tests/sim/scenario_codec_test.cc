@@ -102,6 +102,10 @@ TEST(Actions, EachSurvivesWritingAndReadingWithAndWithoutItsOptionalKeys) {
       ScheduleEntry entry{AtTime{7}, spec.prototype, is_full && spec.takes_for() ? 50 : 0};
       if (is_full) entry.when = OnMark{"leader.changed", 2};
       std::visit([&](auto& action) { Filler{is_full}.Fill(action); }, entry.action);
+      // Only a switch to strong takes every key.
+      if (auto* const request = std::get_if<OperationAction>(&entry.action);
+          request != nullptr && request->mode)
+        request->mode = Mode::kStrong;
       const std::string text = WriteEntry(entry);
       const Json json = ParseJson("[" + text + "]").value();
       const auto read = ReadSchedule("schedule", json, scope);
