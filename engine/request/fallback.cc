@@ -28,10 +28,12 @@ LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
           view.catalogue.OriginOf(view.self(), view.identity.incarnation)};
 }
 
-// During a replay, they may be of an era that the state has not reached yet.
+// An eventual era only lists them, and must serve without a quorum. During a replay, their era may be yet to come.
 bool HasUndecidedFallback(const LateLogs& late, const Raft& raft) {
   return std::ranges::any_of(late.IdsOf(raft.group()), [&](const LateLogId& id) {
-    return id.era >= raft.mode().era && late.Find(id)->pending() > 0;
+    return ModeOfEra(raft.mode(), id.era) == Mode::kStrong &&
+           (raft.mode().mode == Mode::kStrong || id.era > raft.mode().era) &&
+           late.Find(id)->pending() > 0;
   });
 }
 
