@@ -34,16 +34,7 @@ struct Disk {
 using Disks = std::vector<Disk>;
 
 // Of three nodes, every 400 ms.
-std::vector<Disks> MomentsOf(std::uint64_t seed, const std::string& operations) {
-  const std::string text = R"({"format":1,"about":"Namespaces switch while nodes are partitioned.",
-    "time":{"horizon":"4s"},
-    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
-      "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"],"snapshot_every":20,"log_keep":5}},
-    "network":{"latency":{"dist":"exp","min":"0.1ms","mean":"2ms","max":"100ms"},"loss":0.05,
-      "partition":{"mtbf":"1s","mttr":"700ms"}},
-    "disk":{"sync":{"dist":"exp","mean":"2ms"}},
-    "workload":{"clients":4,"rate":"100/s","keys":24,"ops":{)" +
-                           operations + "}}}";
+std::vector<Disks> MomentsOfScenario(std::uint64_t seed, const std::string& text) {
   const RunConfig config = Draw(ParseScenario(text, "salvage.json").value(), seed);
   World world(config, seed, RunSettings{});
   const RunGuard guard(world.shared().marks);
@@ -59,6 +50,19 @@ std::vector<Disks> MomentsOf(std::uint64_t seed, const std::string& operations) 
     }
   });
   return moments;
+}
+
+std::vector<Disks> MomentsOf(std::uint64_t seed, const std::string& operations) {
+  const std::string text = R"({"format":1,"about":"Namespaces switch while nodes are partitioned.",
+    "time":{"horizon":"4s"},
+    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+      "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"],"snapshot_every":20,"log_keep":5}},
+    "network":{"latency":{"dist":"exp","min":"0.1ms","mean":"2ms","max":"100ms"},"loss":0.05,
+      "partition":{"mtbf":"1s","mttr":"700ms"}},
+    "disk":{"sync":{"dist":"exp","mean":"2ms"}},
+    "workload":{"clients":4,"rate":"100/s","keys":24,"ops":{)" +
+                           operations + "}}}";
+  return MomentsOfScenario(seed, text);
 }
 
 Recovered LogsOf(const Disk& disk) { return ReadLogImage(MemKv(disk.log)).value().recovered; }
@@ -319,6 +323,59 @@ TEST(Salvage, CopiesWithDamageInDifferentPlacesLoseNothing) {
     EXPECT_EQ(result.report.losses, intact.report.losses) << "seed " << seed;
     EXPECT_EQ(RowsOf(result.disk), RowsOf(intact.disk)) << "seed " << seed;
   }
+}
+
+// Returns how many late writes the new cluster has applied or listed.
+std::uint64_t ExpectDrains(const Disk& disk) {
+  MemKv log(disk.log);
+  MemKv map(disk.map);
+  LoneNode node(log, map, disk.identity, FastElections());
+  node.Run(Seconds(6));
+  std::uint64_t decided = 0;
+  for (const auto& [group, raft] : node.host().replica().groups()) {
+    EXPECT_EQ(raft.applied(), raft.log().last().index);
+    EXPECT_TRUE(raft.late().Debtors().empty());
+    EXPECT_EQ(node.host().replica().late().Pending(group).entries, 0U);
+    decided += raft.late().applied + raft.late().listed;
+  }
+  return decided;
+}
+
+TEST(LateSalvage, ANewClusterDrainsWheneverItIsForced) {
+  const std::string text = R"({"format":1,"about":"Node 3 has late writes, and a slow snapshot.",
+    "time":{"horizon":"4s"},
+    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+      "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
+    "disk":{"flush":"450ms"},
+    "workload":{"clients":6,"stay":1,"timeout":"200ms","rate":"60/s","keys":24,"ops":{"put":60}},
+    "schedule":[{"at":"600ms","do":"allow_fallback","after":"50ms"},
+      {"at":"900ms","do":"isolate","node":3,"for":"1400ms"},
+      {"at":"1500ms","do":"switch_mode","node":1,"namespace":"carts","to":"strong","without":[3]}]})";
+  std::uint64_t decided = 0;
+  int refusals = 0;
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    for (const Disks& disks : MomentsOfScenario(seed, text)) {
+      for (const Disk& disk : {disks.front(), disks.back()}) {
+        decided += ExpectDrains(SalvageOf(disks, disk.identity).disk);
+        const std::uint64_t salvaged = ExpectDrains(SalvageOf({disk}, disk.identity).disk);
+        MemKv old_log(disk.log);
+        MemKv old_map(disk.map);
+        MemKv log;
+        MemKv map;
+        const Identity identity = Successor(disk.identity);
+        const absl::Status forced =
+            GoOnAlone({old_log, old_map}, disk.identity, {log, map}, identity);
+        if (forced.ok()) {
+          EXPECT_EQ(ExpectDrains({identity, log.rows(), map.rows()}), salvaged);
+        } else {
+          EXPECT_NE(forced.ToString().find("add --salvage"), std::string::npos) << forced;
+          ++refusals;
+        }
+      }
+    }
+  }
+  EXPECT_GT(decided, 0U);
+  EXPECT_GT(refusals, 0);
 }
 
 }  // namespace
