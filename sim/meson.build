@@ -129,6 +129,7 @@ sim_batches = {
     'scenario/aim.cc',
     'scenario/aim_fallback.cc',
     'scenario/aim_generator.cc',
+    'scenario/aim_handicaps.cc',
     'scenario/aim_recipes.cc',
     'scenario/aim_settings.cc',
     'scenario/client_bounds.cc',

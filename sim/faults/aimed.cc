@@ -2,21 +2,25 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "sim/faults/aimed_action.h"
 #include "sim/scenario/protocol_steps.h"
 #include "sim/scenario/schedule_table.h"
 #include "sim/scenario/text.h"
+#include "storage/keys.h"
 
 namespace quorate::sim {
 
 struct AimedFaults::Trigger {
   bool has_fired() const { return occurrences > plan.skipped; }
+  bool awaits_new_mark() const { return plan.timing == AimedStep::Timing::kAtNewMark; }
 
   const AimedStep& plan;
   const ProtocolStep& step;
   std::uint64_t occurrences = 0;
+  std::optional<std::int64_t> last_fault_ns = {};
   // At the last look:
   std::map<std::pair<NodeId, GroupId>, bool> is_in_state = {};
   std::uint64_t all_marks = 0;
@@ -28,6 +32,7 @@ struct AimedFaults::Fault {
   std::string_view name;
   ActionTarget target;
   std::uint64_t seed;
+  bool is_for_good = false;
   std::optional<Action> injected = {};
 };
 
@@ -49,6 +54,31 @@ NodeId NodeOfEvent(const Event& event) {
                             event.kind == EventKind::kClientTurn ||
                             event.kind == EventKind::kClientTimeout;
   return NodeId(is_of_client ? 0 : event.node);
+}
+
+// The messages that a step waits for.
+std::vector<MessageType> MessagesOfProtocol(std::string_view protocol) {
+  using enum MessageType;
+  if (protocol == "election" || protocol == "transfer" || protocol == "handover")
+    return {kVoteRequest, kVoteReply, kAppendRequest, kAppendReply};
+  if (protocol == "snapshot" || protocol == "release" || protocol == "divergence")
+    return {kSnapshotChunk, kSnapshotReply, kEraEntries};
+  if (protocol == "rebuild") return {kRowsReply, kSnapshotChunk};
+  if (protocol == "log_repair") return {kRepairReply};
+  if (protocol == "fork_repair") return {kRepairReply, kSystem, kSnapshotChunk, kEraHave};
+  if (protocol == "to_strong" || protocol == "collection" || protocol == "member_change")
+    return {kAppendRequest, kEraEntries, kEraHave};
+  return {kAppendRequest, kAppendReply};
+}
+
+// Whether no later entry of its log follows this row.
+bool EndsItsLog(const KvImage& log, const std::string& key) {
+  const auto next = log.upper_bound(key);
+  const std::optional<LogKey> own = ParseLogKey(key);
+  const std::optional<LogKey> other = next == log.end() ? std::nullopt : ParseLogKey(next->first);
+  return own && own->group != kSystemGroup &&
+         (!other || other->tag != own->tag || other->group != own->group ||
+          other->origin != own->origin);
 }
 
 }  // namespace
@@ -82,45 +112,62 @@ void AimedFaults::OnSend(const Frame& frame) {
   if (batch == nullptr) return;
   for (Trigger& trigger : triggers_) {
     const auto* const sends = std::get_if<ProtocolStep::Sends>(&trigger.step.sign);
-    if (sends == nullptr || trigger.has_fired()) continue;
+    if (sends == nullptr || trigger.has_fired() || trigger.awaits_new_mark()) continue;
     for (const auto& [group, message] : batch->messages) {
-      if ((*sends)(message) && Concerns(trigger, group)) OnStep(trigger, batch->from, batch->to);
+      if ((*sends)(message) && Concerns(trigger, group))
+        OnStep(trigger, batch->from, batch->to, MessageTypeOf(message));
     }
   }
 }
 
 void AimedFaults::AfterEvent(const Event& event) {
-  const NodeId node = NodeOfEvent(event);
   for (Trigger& trigger : triggers_) {
     if (trigger.has_fired() || injector_.is_frozen()) continue;
-    if (const auto* mark = std::get_if<ProtocolStep::ReachesMark>(&trigger.step.sign)) {
-      const MarkCounter& marks = shared_.marks;
-      if (std::exchange(trigger.all_marks, marks.total()) == marks.total()) continue;
-      const std::uint64_t count = marks.CountOf(*mark);
-      if (std::exchange(trigger.own_marks, count) != count)
-        OnStep(trigger, node == NodeId() ? trigger.plan.subject : node, {});
-    }
-    const auto* const enters = std::get_if<ProtocolStep::Enters>(&trigger.step.sign);
-    if (enters == nullptr) continue;
-    // An action of the schedule may have changed any node.
-    for (const auto& machine : machines_) {
-      if ((machine->id() != node && event.kind != EventKind::kFault) || !machine->serving())
-        continue;
-      for (const auto& [group, raft] : machine->replica()->groups()) {
-        if (!Concerns(trigger, group)) continue;
-        const bool is_in = (*enters)(raft);
-        bool& was_in = trigger.is_in_state.try_emplace({machine->id(), group}, is_in).first->second;
-        if (!std::exchange(was_in, is_in) && is_in) OnStep(trigger, machine->id(), {});
-      }
+    LookAtMarks(trigger, NodeOfEvent(event));
+    LookAtStates(trigger, event);
+  }
+}
+
+void AimedFaults::LookAtMarks(Trigger& trigger, NodeId node) {
+  const MarkCounter& marks = shared_.marks;
+  const auto* const mark = std::get_if<ProtocolStep::ReachesMark>(&trigger.step.sign);
+  if (mark == nullptr && !trigger.awaits_new_mark()) return;
+  if (std::exchange(trigger.all_marks, marks.total()) == marks.total()) return;
+  const std::uint64_t count =
+      trigger.awaits_new_mark() ? marks.reached().size() : marks.CountOf(*mark);
+  if (std::exchange(trigger.own_marks, count) != count)
+    OnStep(trigger, node == NodeId() ? trigger.plan.subject : node, {});
+}
+
+void AimedFaults::LookAtStates(Trigger& trigger, const Event& event) {
+  const auto* const enters = std::get_if<ProtocolStep::Enters>(&trigger.step.sign);
+  if (enters == nullptr || trigger.awaits_new_mark()) return;
+  // An action of the schedule may have changed any node.
+  for (const auto& machine : machines_) {
+    if ((machine->id() != NodeOfEvent(event) && event.kind != EventKind::kFault) ||
+        !machine->serving())
+      continue;
+    for (const auto& [group, raft] : machine->replica()->groups()) {
+      if (!Concerns(trigger, group)) continue;
+      const bool is_in = (*enters)(raft);
+      bool& was_in = trigger.is_in_state.try_emplace({machine->id(), group}, is_in).first->second;
+      if (!std::exchange(was_in, is_in) && is_in) OnStep(trigger, machine->id(), {});
     }
   }
 }
 
-void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
+void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver,
+                         std::optional<MessageType> sent) {
   const AimedStep& plan = trigger.plan;
   if (shared_.now() < plan.from_ns || injector_.is_frozen()) return;
+  if (plan.timing != AimedStep::Timing::kAtStep &&
+      shared_.now() <= std::prev(&trigger)->last_fault_ns.value_or(shared_.now()))
+    return;
   if (trigger.occurrences++ != plan.skipped) return;
-  if (shared_.trace.textual()) shared_.trace.Say(Cat("aimed at ", plan.step, " ", NodeName(node)));
+  if (shared_.trace.textual()) {
+    const std::string at = trigger.awaits_new_mark() ? shared_.marks.reached().back() : plan.step;
+    shared_.trace.Say(Cat("aimed at ", at, " ", NodeName(node)));
+  }
   AimDice dice(Mix(plan.seed, shared_.branch.salt));
   const auto nodes = static_cast<std::uint32_t>(shared_.nodes);
   const auto any_node = [&] { return NodeId(static_cast<std::uint32_t>(1 + dice.Below(nodes))); };
@@ -133,10 +180,18 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
   std::int64_t at_ns = shared_.now();
   for (const std::string& name : plan.faults) {
     const bool is_first = at_ns == shared_.now();
-    if (dice.OneIn(2)) at_ns += timeout_ns / dice.LogBetween(is_first ? 30 : 1, 1'000);
+    const bool holds = plan.length == AimedStep::Length::kMaximum;
+    if (holds && !is_first) at_ns += dice.Between(0, plan.max_duration_ns);
+    if (!holds && dice.OneIn(2)) at_ns += timeout_ns / dice.LogBetween(is_first ? 30 : 1, 1'000);
     ActionTarget target{dice.Pick(involved), dice.Pick(involved), nodes,
                         plan.max_duration_ns / dice.LogBetween(1, dice.OneIn(2) ? 4 : 200)};
-    const bool hits_all = dice.OneIn(16);
+    if (holds && is_first) target.duration_ns = plan.max_duration_ns;
+    if (!dice.OneIn(6))
+      target.message =
+          sent && !dice.OneIn(3) ? *sent : dice.Pick(MessagesOfProtocol(ProtocolOf(plan.step)));
+    const bool is_for_good = is_first && plan.length == AimedStep::Length::kForGood;
+    if (is_for_good && dice.OneIn(3)) target.node = leader;
+    const bool hits_all = !is_for_good && dice.OneIn(16);
     for (std::uint32_t i = 0; i < (hits_all ? nodes : 1); ++i) {
       while (target.peer == target.node) target.peer = any_node();
       // Apart from all other events, because a replay may order simultaneous ones differently.
@@ -144,10 +199,29 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver) {
       const auto id = static_cast<FaultId>(kFirstAimedFault + shared_.config.aim.damage.size() +
                                            faults_.size());
       shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
-      faults_.push_back({plan, name, target, dice.Bits()});
+      faults_.push_back({plan, name, target, dice.Bits(), is_for_good});
       target.node = NodeId(target.node.value() % nodes + 1);
     }
   }
+  trigger.last_fault_ns = at_ns;
+}
+
+// Most of a log is on every node and in every state. So half of the damage looks for the newest entries, or for ones that
+// another node has lost too.
+void AimedFaults::AimDamage(DamageAction& damage) const {
+  constexpr int kMaxPlaces = 16;
+  if (damage.store != StorePart::kLog || damage.salt % 2 == 0) return;
+  Machine& victim = *machines_[shared_.EndpointOf(std::get<NodeId>(damage.node))];
+  std::set<std::string> lost_elsewhere;
+  for (const auto& machine : machines_) {
+    if (machine.get() != &victim)
+      lost_elsewhere.merge(machine->disk_faults().damage().BadLogKeys());
+  }
+  const auto is_scarce = [&](const std::string& key) {
+    return lost_elsewhere.contains(key) || EndsItsLog(victim.disk().log.rows(), key);
+  };
+  for (int i = 0; i < kMaxPlaces && std::ranges::none_of(HitOf(damage).log_keys, is_scarce); ++i)
+    damage.salt += kMaxAimedDraws;
 }
 
 DataLoss::Hit AimedFaults::HitOf(const DamageAction& damage) const {
@@ -188,18 +262,21 @@ void AimedFaults::Inject(FaultId id) {
   AimDice dice(fault.seed);
   if (dice.OneIn(3)) clients_.Burst(fault.target.node, fault.plan.name_space);
   for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
-    const Action action = DrawAimedAction(fault.name, fault.target, dice);
+    Action action = DrawAimedAction(fault.name, fault.target, dice);
+    if (auto* const damages = std::get_if<DamageAction>(&action)) AimDamage(*damages);
     // A node that has lost data takes no further part in the protocol.
     if (DestroysData(action) && draw == 0) continue;
     if (!IsWithinBudget(action, fault.target.node)) continue;
-    if (Apply(id, action, fault.target.duration_ns)) faults_[index].injected = action;
+    if (Apply(id, action, fault.is_for_good ? 0 : fault.target.duration_ns))
+      faults_[index].injected = action;
     return;
   }
 }
 
 void AimedFaults::InjectDamage(FaultId id, const PlannedDamage& planned) {
   for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
-    const DamageAction damage{planned.node, planned.store, planned.salt + draw};
+    DamageAction damage{planned.node, planned.store, planned.salt + draw};
+    AimDamage(damage);
     if (shared_.data_loss.WouldLoseLastCopy(HitOf(damage))) continue;
     Apply(id, damage, planned.scrub_after_ns);
     return;
@@ -224,7 +301,8 @@ Counters AimedFaults::Pairs() const {
     for (const std::string& fault : aim.faults) pairs[Cat(step, " ", fault)] = 0;
   }
   for (const Fault& fault : faults_) {
-    if (fault.injected) ++pairs[Cat(fault.plan.step, " ", fault.name)];
+    if (fault.injected && fault.plan.timing != AimedStep::Timing::kAtNewMark)
+      ++pairs[Cat(fault.plan.step, " ", fault.name)];
   }
   return pairs;
 }

@@ -30,7 +30,10 @@ class AimedFaults {
   struct Fault;
 
   void OnSend(const Frame& frame);
-  void OnStep(Trigger& trigger, NodeId node, NodeId receiver);
+  void OnStep(Trigger& trigger, NodeId node, NodeId receiver, std::optional<MessageType> sent = {});
+  void LookAtMarks(Trigger& trigger, NodeId node);
+  void LookAtStates(Trigger& trigger, const Event& event);
+  void AimDamage(DamageAction& damage) const;
   void InjectDamage(FaultId id, const PlannedDamage& planned);
   bool Apply(FaultId id, const Action& action, std::int64_t for_ns);
   DataLoss::Hit HitOf(const DamageAction& damage) const;

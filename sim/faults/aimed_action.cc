@@ -42,6 +42,11 @@ class FieldFiller {
     value = static_cast<Enum>(dice_.Below(JsonWords(value).size()));
   }
 
+  void Fill(MessageType& type) {
+    Fill<MessageType>(type);
+    type = target_.message.value_or(type);
+  }
+
   template <std::integral Number>
   void Fill(Number& number, const NumberFormat& format) {
     std::int64_t value = 0;

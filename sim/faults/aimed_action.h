@@ -11,6 +11,7 @@ struct ActionTarget {
   NodeId peer;  // another node
   std::uint32_t nodes;
   std::int64_t duration_ns;
+  std::optional<MessageType> message = {};  // nullopt: any
 };
 
 // A valid action that affects the target's node. Requires: `name` is one of AimableFaults.

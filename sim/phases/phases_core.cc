@@ -75,7 +75,12 @@ void Phases::ChooseCore() {
   for (std::size_t i = able.size(); i > 1; --i) {
     std::swap(able[i - 1], able[static_cast<std::size_t>(core_choice_.Below(i))]);
   }
-  if (core_choice_.Below(2) == 0) {
+  // In an aimed run, the others have to finish without the nodes that are down.
+  std::vector<NodeId> running = able;
+  std::erase_if(running, [this](NodeId node) { return !At(node).running(); });
+  if (shared_.config.aim.is_on() && running != able && suffice(running)) {
+    able = std::move(running);
+  } else if (core_choice_.Below(2) == 0) {
     // As few as it takes.
     std::vector<NodeId> few;
     for (const NodeId node : able) {

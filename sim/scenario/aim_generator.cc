@@ -16,9 +16,11 @@ class AimGenerator {
 
   void Generate() {
     std::vector<std::string> steps = {DrawStep()};
-    if (dice_.OneIn(2)) {
-      const std::string second = DrawStep();
-      if (CanFollow(second, steps[0])) steps.push_back(second);
+    // Starting and healing a cluster cost as much as two protocols do.
+    for (std::uint64_t more = dice_.Below(4); more > 0; --more) {
+      const std::string next = DrawStep();
+      if (std::ranges::all_of(steps, [&](const auto& earlier) { return CanFollow(next, earlier); }))
+        steps.push_back(next);
     }
     DrawAimSettings(settings_, dice_);
     DrawCluster(steps);
@@ -27,8 +29,7 @@ class AimGenerator {
     run_.timeout_ns = HighestOf(timeout.max);
     settings_.Set("workload.timeout", dice_.LogBetween(run_.timeout_ns, 3 * run_.timeout_ns));
     run_.now_ns = std::max(run_.Timeouts(2), HighestOf(settings_.At("time.warm_up").mean));
-    max_duration_ns_ = run_.Timeouts(dice_.OneIn(12) ? 24 : 5);
-    for (const std::string& step : steps) AddProtocol(step);
+    for (const std::string& step : steps) AddProtocol(step, &step == &steps.back());
     EndChaos();
     if (MayUseLocks() && dice_.OneIn(12)) settings_.Set("workload.lock_clients", 3);
   }
@@ -73,7 +74,7 @@ class AimGenerator {
     const bool needs_spare = std::ranges::any_of(
         steps, [](const std::string& step) { return ProtocolOf(step) == "member_change"; });
     const std::uint32_t spares = Fix("cluster.spares", needs_spare ? 1 : 0);
-    const auto voters = dice_.Pick<std::uint32_t>({3, 3, 3, 3, 3, 3, 4, 5});
+    const auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
     run_.nodes = Fix("cluster.nodes", std::min(voters + spares, 9U));
     run_.voters = run_.nodes - std::min(spares, run_.nodes - 1);
     run_.subject = run_.AnyVoter();
@@ -83,7 +84,7 @@ class AimGenerator {
     std::vector<NamespaceConfig>& all = scenario_.namespaces;
     if (!settings_.IsGiven("cluster.namespaces") &&
         !settings_.IsGiven("cluster.extra_namespaces") && dice_.OneIn(4)) {
-      const std::int64_t count = dice_.OneIn(5) ? dice_.LogBetween(4, 30) : 1;
+      const std::int64_t count = dice_.OneIn(8) ? dice_.LogBetween(3, 30) : 1;
       for (std::int64_t i = 1; i <= count; ++i)
         all.push_back({Cat("extra", i), dice_.OneIn(2) ? Mode::kEventual : Mode::kStrong});
       settings_.SetBetween("workload.ops.drop_namespace", "1", "2", "0.8");
@@ -94,40 +95,92 @@ class AimGenerator {
     run_.mode = all[run_.name_space].mode;
   }
 
-  void AddProtocol(const std::string& step) {
-    const AimRecipe& recipe = RecipeOf(step);
+  void AddProtocol(const std::string& step, bool is_last) {
     run_.step = step;
     run_.is_in_any_group = false;
-    const std::int64_t length_ns = recipe.start(run_);
-    const std::uint64_t faults = 2 + dice_.Below(2);
-    AimAt(step, faults);
-    // What the first faults leave behind shows at another step.
-    if (faults == 2) AimAt(dice_.Pick(StepsOf(recipe.protocol)), 1);
+    // The engine gives up on a step after 1, 4 or 8 timeouts.
+    run_.max_duration_ns =
+        run_.Timeouts(dice_.OneIn(40) ? 24 : dice_.Pick<int>({2, 2, 2, 3, 5, 5, 6, 12}));
+    std::int64_t length_ns = RecipeOf(step).start(run_);
+    const std::uint64_t pattern = dice_.Below(is_last ? 5 : 4);
+    if (pattern == 0) AimAt(step, 2 + dice_.Below(2));
+    if (pattern == 1) AimChain(step);
+    if (pattern == 2) length_ns += AimHold(step);
+    if (pattern == 3) length_ns += AimInterruption(step);
+    if (pattern == 4) AimLoss(step);
+    if (dice_.OneIn(2)) {
+      AimedStep& aimed = AimAt(step, 1);
+      aimed.timing = AimedStep::Timing::kAtNewMark;
+      aimed.skipped = dice_.Below(5);
+    }
     end_ns_ = std::max(end_ns_, run_.now_ns + length_ns);
-    run_.now_ns += dice_.Between(0, length_ns + run_.timeout_ns);
+    run_.now_ns += dice_.Between(dice_.OneIn(3) ? 0 : length_ns / 2, length_ns);
     if (dice_.OneIn(3)) run_.subject = run_.AnyVoter();
   }
 
-  void AimAt(const std::string& step, std::uint64_t faults) {
+  // Each fault hits the recovery from the one before: the step's next attempt, or a later step.
+  void AimChain(const std::string& step) {
+    const std::vector<std::string> steps = StepsOf(ProtocolOf(step));
+    auto at = static_cast<std::size_t>(std::ranges::find(steps, step) - steps.begin());
+    for (int link = 0; link < 3;
+         ++link, at = std::min<std::size_t>(at + dice_.Below(3), steps.size() - 1)) {
+      AimedStep& aimed = AimAt(steps[at], 1 + dice_.Below(2));
+      aimed.max_duration_ns = run_.Timeouts(2);
+      if (link == 0) continue;
+      aimed.timing = AimedStep::Timing::kAtStepAfterPrevious;
+      aimed.skipped = 0;
+    }
+  }
+
+  // The step stays open while timers fire and clients write, and perhaps another fault comes. Returns for how long.
+  std::int64_t AimHold(const std::string& step) {
+    AimedStep& aimed = AimAt(step, 1 + dice_.Below(2));
+    aimed.length = AimedStep::Length::kMaximum;
+    BeginWith(aimed, dice_.Pick<std::string>({"drop_messages", "drop_messages", "drop_messages",
+                                              "disk_stall", "isolate"}));
+    return aimed.max_duration_ns;
+  }
+
+  // A node is out of contact just long enough to be given up on, so the protocol starts over with its leftovers still in memory.
+  std::int64_t AimInterruption(const std::string& step) {
+    AimedStep& aimed = AimAt(step, 1);
+    aimed.length = AimedStep::Length::kMaximum;
+    aimed.max_duration_ns = run_.Timeouts(1, 2);
+    BeginWith(aimed, dice_.Pick<std::string>({"isolate", "isolate", "pause", "clog"}));
+    return aimed.max_duration_ns;
+  }
+
+  // The others have to finish without a node.
+  void AimLoss(const std::string& step) {
+    AimedStep& aimed = AimAt(step, 1 + dice_.Below(2));
+    aimed.length = AimedStep::Length::kForGood;
+    BeginWith(aimed, "crash");
+  }
+
+  void BeginWith(AimedStep& aimed, const std::string& fault) const {
+    if (std::ranges::count(scenario_.aim.faults, fault) > 0) aimed.faults.front() = fault;
+  }
+
+  AimedStep& AimAt(const std::string& step, std::uint64_t faults) {
     AimedStep aimed{.step = step,
                     .from_ns = run_.now_ns,
                     .skipped = dice_.Below(FindProtocolStep(step).occurrences),
                     .name_space = run_.name_space,
                     .is_in_any_group = run_.is_in_any_group,
                     .subject = run_.subject,
-                    .max_duration_ns = max_duration_ns_,
+                    .max_duration_ns = run_.max_duration_ns,
                     .seed = dice_.Bits()};
     while (aimed.faults.size() < faults && !scenario_.aim.faults.empty())
       aimed.faults.push_back(DrawFault());
-    scenario_.aim.plan.push_back(std::move(aimed));
+    return scenario_.aim.plan.emplace_back(std::move(aimed));
   }
 
   // Half are drawn evenly, and half from those that most protocol bugs need.
   std::string DrawFault() {
     const std::vector<std::string>& allowed = scenario_.aim.faults;
-    const auto common =
-        dice_.Pick<std::string>({"crash", "crash", "crash", "crash", "isolate", "isolate",
-                                 "isolate", "damage", "damage", "disk_stall", "clog"});
+    const auto common = dice_.Pick<std::string>(
+        {"crash", "crash", "crash", "crash", "isolate", "isolate", "isolate", "damage", "damage",
+         "disk_stall", "clog", "drop_messages", "drop_messages"});
     return dice_.OneIn(2) && std::ranges::count(allowed, common) > 0 ? common : dice_.Pick(allowed);
   }
 
@@ -143,7 +196,7 @@ class AimGenerator {
   }
 
   void EndChaos() {
-    run_.now_ns = end_ns_ + max_duration_ns_ * 3 / 4;
+    run_.now_ns = end_ns_ + run_.timeout_ns;
     // A switch to strong checks that every acknowledged write is kept.
     if (run_.mode == Mode::kEventual && dice_.OneIn(2)) {
       run_.Switch(Mode::kStrong);
@@ -164,7 +217,6 @@ class AimGenerator {
   AimDice dice_;
   AimSettings settings_{scenario_};
   AimedRunDraft run_{scenario_, settings_, dice_};
-  std::int64_t max_duration_ns_ = 0;
   std::int64_t end_ns_ = 0;  // of the protocols, if no fault delays them
 };
 

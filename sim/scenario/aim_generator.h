@@ -1,7 +1,7 @@
 // sim/scenario/aim_generator.h — turns a scenario with `aim` into the scenario of one aimed run.
 //
 // Model: the seed chooses a protocol and one of its steps. The protocol's *recipe* adds the settings and schedule entries that
-//   make it run. Some runs have a second protocol, during or after the first. Chaos ends soon after the last fault.
+//   make it run. Up to three more protocols follow, during or after it. Chaos ends soon after the last fault.
 #pragma once
 #include "sim/scenario/scenario.h"
 

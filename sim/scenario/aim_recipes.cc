@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/scenario/aim_handicaps.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -24,17 +26,13 @@ void TakeNodeAway(AimedRunDraft& run, const NodeRef& node, std::int64_t for_ns) 
          for_ns);
 }
 
-// In some runs, the replicas differ when the protocol starts.
-void MaybeMakeLag(AimedRunDraft& run) {
-  if (!run.dice.OneIn(3)) return;
-  const std::int64_t for_ns = run.Timeouts(1, 2);
-  run.Do(IsolateAction{run.subject, static_cast<Direction>(run.dice.Below(3))}, for_ns);
-  run.now_ns += run.dice.Between(for_ns / 2, for_ns);
-}
-
 void CompactOften(AimedRunDraft& run) {
   run.settings.SetBetween("cluster.options.snapshot_every", "2", "8");
   run.settings.SetBetween("cluster.options.log_keep", "1", "3", "0.5");
+}
+
+void KeepWholeLogs(AimedRunDraft& run) {
+  run.settings.Set("cluster.options.snapshot_every", 1'000);
 }
 
 void DamageStore(AimedRunDraft& run, NodeId node, StorePart store) {
@@ -54,7 +52,7 @@ std::int64_t StartElection(AimedRunDraft& run) {
     return run.Timeouts(3);
   }
   RunInEitherMode(run);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   if (run.dice.OneIn(4)) {
     const std::vector<Action> hangs = {PauseAction{leader}, DiskStallAction{leader}};
     const std::int64_t for_ns = run.Timeouts(3, 8);
@@ -67,7 +65,7 @@ std::int64_t StartElection(AimedRunDraft& run) {
 
 std::int64_t StartTransfer(AimedRunDraft& run) {
   RunInEitherMode(run);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   run.Do(TransferAction{run.name(), run.subject});
   // The subject may be the leader already.
   AimedRunDraft later = run;
@@ -77,27 +75,50 @@ std::int64_t StartTransfer(AimedRunDraft& run) {
 }
 
 std::int64_t StartSnapshot(AimedRunDraft& run) {
-  RunInEitherMode(run);
-  CompactOften(run);
-  if (run.dice.OneIn(4)) {
+  const bool must_wait = run.step == "snapshot.waiting";
+  must_wait ? RunInMode(run, Mode::kEventual) : RunInEitherMode(run);
+  if (run.dice.OneIn(2)) {
+    run.settings.SetBetween("cluster.options.snapshot_chunk_bytes", "60B", "300B");
+    run.settings.SetBetween("cluster.options.max_inflight_messages", "1", "8");
+  }
+  if (!must_wait && run.dice.OneIn(2)) {
+    if (IsFirstProtocol(run)) {
+      KeepWholeLogs(run);
+      RemoveNoKeys(run.settings);
+    }
+    AddHandicaps(run);
     run.is_in_any_group = true;
     DamageStore(run, run.subject, StorePart::kMap);
     return run.Timeouts(2);
   }
-  const std::int64_t for_ns = run.Timeouts(3, 5);
+  CompactOften(run);
+  const std::int64_t for_ns = run.Timeouts(3, 4);
   TakeNodeAway(run, run.subject, for_ns);
+  AimedRunDraft meanwhile = run;
+  meanwhile.now_ns += for_ns - run.timeout_ns;
+  must_wait ? WithholdWrites(meanwhile, LeaderOf{run.name()}) : AddHandicaps(meanwhile);
   run.now_ns += for_ns;
   return run.Timeouts(2);
 }
 
 std::int64_t StartMemberChange(AimedRunDraft& run) {
   run.step == "member_change.joint" ? RunInMode(run, Mode::kStrong) : RunInEitherMode(run);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   if (run.nodes == run.voters || (run.mode == Mode::kStrong && run.dice.OneIn(4))) {
     run.settings.SetBetween("workload.change_members", "3/s", "10/s");
     return run.Timeouts(4);
   }
+  if (run.dice.OneIn(6)) {
+    // These also add or remove alone, and replace a change that is in progress.
+    run.settings.SetBetween("workload.ops.replace_member", "3", "10");
+    return run.Timeouts(5);
+  }
   OperationAction replace;
+  replace.members.lost = run.voters > 2 && run.dice.OneIn(5);
+  if (replace.members.lost) {
+    run.Do(CrashAction{run.subject});
+    run.now_ns += run.Timeouts(0, 2);
+  }
   replace.op = ScheduledOp::kReplaceMember;
   replace.node = run.VoterAfter(run.subject);
   replace.members.remove = run.subject;
@@ -109,7 +130,7 @@ std::int64_t StartMemberChange(AimedRunDraft& run) {
 
 std::int64_t StartSwitchToEventual(AimedRunDraft& run) {
   RunInMode(run, Mode::kStrong);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   run.Switch(Mode::kEventual);
   return run.Timeouts(1);
 }
@@ -119,10 +140,15 @@ std::int64_t StartSwitchToStrong(AimedRunDraft& run) {
   if (run.step == "to_strong.draining") {
     // Only replicas that differ at the fence drain.
     run.settings.Set("workload.burst.on.switching", "1");
-    const LinkName link{{false, run.subject.value()}, {false, run.subject.value() % run.nodes + 1}};
-    run.Do(ClogAction{{link}}, run.Timeouts(1, 2));
+    if (run.dice.OneIn(2)) {
+      WriteAheadOfTime(run, run.subject);
+      run.settings.SetBetween("workload.keys", "2", "10");
+    } else {
+      run.Do(DropMessagesAction{run.subject, MessageType::kEraEntries, Direction::kOutOf},
+             run.Timeouts(1, 5));
+    }
   } else {
-    MaybeMakeLag(run);
+    AddHandicaps(run);
   }
   run.Switch(Mode::kStrong);
   // The faults may abort the first attempt.
@@ -134,23 +160,24 @@ std::int64_t StartSwitchToStrong(AimedRunDraft& run) {
 
 std::int64_t StartCollection(AimedRunDraft& run) {
   RunInMode(run, Mode::kEventual);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   if (run.step == "collection.log_compacted") CompactOften(run);
   run.settings.SetBetween("workload.ops.delete", "20", "60");
   run.settings.SetBetween("workload.ops.expiring_put", "20", "60");
   run.settings.SetBetween("workload.keys", "8", "40");
-  run.settings.Set("workload.ttl", R"({"dist":"log","min":"20ms","max":"600ms"})");
+  run.settings.Set("workload.ttl", R"({"dist":"log","min":"1ms","max":"600ms"})");
+  run.settings.SetBetween("workload.ops.set_expiry", "10", "60", "0.3");
   return run.Timeouts(5);
 }
 
 // The subject loses writes that a peer has, and writes others under the same numbers before they meet again.
 std::int64_t StartForkRepair(AimedRunDraft& run) {
   RunInMode(run, Mode::kEventual);
-  run.settings.SetBetween("cluster.options.snapshot_every", "15", "300");
-  run.settings.Set("workload.burst.on.restarted", "1");
+  run.settings.SetBetween("cluster.options.snapshot_every", "2", "100");
+  run.settings.Set("workload.burst.on.restarted", R"({"one_of":[0,1]})");
   run.settings.SetBetween("workload.rate", "40/s", "80/s");
   run.Do(ImageAction{run.subject});
-  const std::int64_t lost_ns = run.Timeouts(1, 3);
+  const std::int64_t lost_ns = run.Timeouts(1, 4);
   std::vector<NodeId> side = {run.subject};
   if (run.voters > 2 && run.dice.OneIn(3)) {
     // This peer gets only the new branch.
@@ -158,17 +185,21 @@ std::int64_t StartForkRepair(AimedRunDraft& run) {
     run.Do(IsolateAction{side.back()}, lost_ns + run.timeout_ns / 100);
   }
   run.now_ns += lost_ns;
-  const std::int64_t apart_ns = run.Timeouts(3, 4);
+  const std::int64_t apart_ns = run.Timeouts(2, 4);
   run.Do(PartitionAction{{side}}, apart_ns);
   run.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
-  if (run.dice.OneIn(4)) {
-    AimedRunDraft later = run;
-    later.now_ns += apart_ns - run.timeout_ns / 4;
+  AimedRunDraft later = run;
+  later.now_ns += apart_ns - run.timeout_ns / 4;
+  if (!run.dice.OneIn(3)) {
+    AddHandicaps(later);
+  } else {
     run.dice.OneIn(2) ? DamageStore(later, run.subject, StorePart::kMap)
                       : DamageStore(later, run.AnyVoter(), StorePart::kLog);
   }
   run.is_in_any_group = true;
-  return apart_ns + run.Timeouts(5);
+  if (run.step == "fork_repair.restored") return apart_ns + run.Timeouts(4);
+  run.now_ns += apart_ns;
+  return run.Timeouts(4);
 }
 
 // Isolated nodes overwrite rows and compact their logs, so no state can be replayed to another's position.
@@ -189,8 +220,20 @@ void MakeStatesDiffer(AimedRunDraft& run) {
     DamageStore(run, NodeId(1 + i % run.voters), StorePart::kMap);
 }
 
+// An isolated node gets no snapshot, so it replays all that the run has done so far.
+std::int64_t StartReplay(AimedRunDraft& run) {
+  RunInEitherMode(run);
+  KeepWholeLogs(run);
+  run.now_ns += run.Timeouts(0, 2);
+  run.Do(IsolateAction{run.subject}, run.Timeouts(4, 6));
+  for (int i = 0; i < 2; ++i) DamageStore(run, run.subject, StorePart::kMap);
+  run.is_in_any_group = true;
+  return run.Timeouts(5);
+}
+
 // With a bad block in every state no snapshot can come, and with compacted logs the rows must be fetched.
 std::int64_t StartRebuild(AimedRunDraft& run) {
+  if (run.step == "rebuild.replayed") return StartReplay(run);
   const bool must_merge = run.step == "rebuild.states_merged";
   must_merge ? RunInMode(run, Mode::kEventual) : RunInEitherMode(run);
   if (!run.dice.OneIn(5)) run.settings.SetBetween("cluster.options.snapshot_every", "3", "12");
@@ -200,7 +243,7 @@ std::int64_t StartRebuild(AimedRunDraft& run) {
   run.settings.SetBetween("workload.rate", "50/s", "90/s");
   if (IsFirstProtocol(run)) run.now_ns += run.Timeouts(1, 2);
   must_merge || (run.mode == Mode::kEventual && run.dice.OneIn(3)) ? MakeStatesDiffer(run)
-                                                                   : MaybeMakeLag(run);
+                                                                   : AddHandicaps(run);
   for (std::uint32_t node = 1; node <= run.voters; ++node) {
     for (std::size_t i = 1; i < 2 * run.scenario.namespaces.size(); ++i)
       DamageStore(run, NodeId(node), StorePart::kMap);
@@ -213,19 +256,33 @@ std::int64_t StartLogRepair(AimedRunDraft& run) {
   RunInEitherMode(run);
   run.settings.Set("cluster.options.log_cache_entries", "0");
   run.settings.SetBetween("cluster.options.log_keep", "5", "100");
-  MaybeMakeLag(run);
-  for (std::int64_t i = run.dice.Between(2, 4); i > 0; --i)
-    DamageStore(run, run.dice.OneIn(4) ? run.AnyVoter() : run.subject, StorePart::kLog);
+  const bool is_last_copy = run.dice.OneIn(3);
+  is_last_copy ? LeaveOneCopy(run, run.subject) : AddHandicaps(run);
+  const bool hits_several = run.dice.OneIn(3);
+  for (std::int64_t i = run.dice.Between(2, 5); i > 0; --i)
+    DamageStore(run, hits_several ? run.AnyVoter() : run.subject, StorePart::kLog);
+  if (is_last_copy || run.dice.OneIn(3)) {
+    // After a restart, neither the memory nor the state has the entries.
+    if (IsFirstProtocol(run)) KeepWholeLogs(run);
+    run.settings.Set("disk.self_flush", "0");
+    run.Do(CrashAction{run.subject}, run.timeout_ns / 20);
+  }
   run.is_in_any_group = true;
-  return run.Timeouts(2);
+  return is_last_copy ? run.max_duration_ns : run.Timeouts(2);
 }
 
 // A rolling restart.
 std::int64_t StartUpgrade(AimedRunDraft& run) {
   RunInEitherMode(run);
-  run.settings.Set("cluster.old_release_until", run.now_ns);
+  // Until then, a restart may also roll a node back.
+  const std::int64_t undecided_ns = run.dice.OneIn(2) ? run.Timeouts(2, 4) : 0;
+  run.settings.Set("cluster.old_release_until", run.now_ns + undecided_ns);
   run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,5,5]})");
   AimedRunDraft later = run;
+  for (; later.now_ns < run.now_ns + undecided_ns; later.now_ns += run.timeout_ns / 2) {
+    const NodeId node = run.AnyVoter();
+    later.Do(CrashAction{node}, run.timeout_ns / run.dice.LogBetween(1, 20));
+  }
   for (std::uint32_t node = 1; node <= run.nodes; ++node) {
     later.Do(CrashAction{NodeId(node)}, run.timeout_ns / 20);
     later.now_ns += run.Timeouts(0, 1);
@@ -236,7 +293,7 @@ std::int64_t StartUpgrade(AimedRunDraft& run) {
 
 std::int64_t StartStrongRequests(AimedRunDraft& run) {
   RunInMode(run, Mode::kStrong);
-  MaybeMakeLag(run);
+  AddHandicaps(run);
   return run.Timeouts(2);
 }
 
@@ -244,7 +301,85 @@ std::int64_t StartEventualRequests(AimedRunDraft& run) {
   RunInMode(run, Mode::kEventual);
   if (run.voters > 2 && (run.step == "eventual_request.entries_pulled" || run.dice.OneIn(3)))
     run.Do(DisconnectAction{run.subject, run.VoterAfter(run.subject)}, run.Timeouts(2, 5));
+  AddHandicaps(run);
   return run.Timeouts(2);
+}
+
+// The others compact entries that the subject lacks.
+std::int64_t StartRelease(AimedRunDraft& run) {
+  RunInMode(run, Mode::kEventual);
+  CompactOften(run);
+  run.settings.SetBetween("workload.rate", "50/s", "90/s");
+  const std::int64_t for_ns = run.Timeouts(3, 5);
+  run.dice.OneIn(2)
+      ? TakeNodeAway(run, run.subject, for_ns)
+      : run.Do(DropMessagesAction{run.subject, MessageType::kEraEntries, Direction::kInto}, for_ns);
+  return for_ns + run.Timeouts(2);
+}
+
+std::int64_t StartExpiry(AimedRunDraft& run) {
+  RunInMode(run, run.step == "expiry.strip_proposed" ? Mode::kEventual : Mode::kStrong);
+  run.settings.SetBetween("workload.ops.expiring_put", "30", "90");
+  run.settings.SetBetween("workload.ops.set_expiry", "5", "40");
+  run.settings.Set("workload.ttl", R"({"dist":"log","min":"20ms","max":"1s"})");
+  AddHandicaps(run);
+  return run.Timeouts(3);
+}
+
+std::int64_t StartLeases(AimedRunDraft& run) {
+  RunInMode(run, Mode::kStrong);
+  UseLeases(run.settings, run.dice);
+  AddHandicaps(run);
+  return run.Timeouts(5);
+}
+
+// The leader has to find a successor, for as long as its disk stays bad.
+std::int64_t StartHandover(AimedRunDraft& run) {
+  RunInEitherMode(run);
+  if (run.dice.OneIn(2)) run.max_duration_ns = run.Timeouts(16);
+  run.voters > 2 && run.dice.OneIn(2)
+      ? TakeNodeAway(run, run.subject, run.max_duration_ns + run.Timeouts(2))
+      : AddHandicaps(run);
+  run.now_ns += run.Timeouts(1, 2);
+  const LeaderOf leader{run.name()};
+  run.Do(run.dice.Pick<Action>({DiskFullAction{leader}, DiskFullAction{leader},
+                                DiskFullAction{leader}, DiskSlowAction{leader, 100},
+                                DiskStallAction{leader, StorePart::kMap}}),
+         run.max_duration_ns);
+  // Short faults leave time for the next attempt.
+  return std::exchange(run.max_duration_ns, run.Timeouts(2));
+}
+
+// Some errors last until the node gives its state up.
+std::int64_t StartReadErrors(AimedRunDraft& run) {
+  RunInEitherMode(run);
+  AddHandicaps(run);
+  const std::int64_t for_ns =
+      run.step == "read_errors.state_given_up" ? run.Timeouts(9, 12) : run.Timeouts(1, 2);
+  run.Do(ReadErrorsAction{run.subject, StorePart::kMap}, for_ns);
+  return for_ns + run.timeout_ns;
+}
+
+std::int64_t StartDivergence(AimedRunDraft& run) {
+  const bool is_strong = run.step == "divergence.found_in_strong";
+  RunInMode(run, is_strong ? Mode::kStrong : Mode::kEventual);
+  run.settings.Set("disk.self_flush", "0.3");
+  run.settings.SetBetween("workload.keys", "20", "60");
+  run.Do(CrashAction{.node = run.subject, .lose = is_strong ? Loss::kStrongRow : Loss::kRow},
+         run.timeout_ns / 20);
+  AimedRunDraft later = run;
+  later.now_ns += run.timeout_ns / 2;
+  if (run.dice.OneIn(3)) later.Do(TransferAction{run.name(), run.subject});
+  // Digests are compared where the replicas are at the same position.
+  run.settings.SetBetween("workload.rate", "5/s", "20/s");
+  return run.Timeouts(6);
+}
+
+std::int64_t StartQuiescence(AimedRunDraft& run) {
+  RunInEitherMode(run);
+  run.settings.SetBetween("workload.rate", "1/s", "6/s");
+  AddHandicaps(run);
+  return run.Timeouts(4);
 }
 
 }  // namespace
@@ -269,17 +404,24 @@ const std::vector<AimRecipe>& AimRecipes() {
   static const auto* const recipes = new std::vector<AimRecipe>{
       {"election", 3, kAny, StartElection},
       {"transfer", 2, kAny, StartTransfer},
-      {"snapshot", 4, kAny, StartSnapshot},
+      {"snapshot", 6, kAny, StartSnapshot},
       {"member_change", 5, kOnce, StartMemberChange},
       {"to_eventual", 2, kAny, StartSwitchToEventual},
-      {"to_strong", 4, kAny, StartSwitchToStrong},
+      {"to_strong", 5, kAny, StartSwitchToStrong},
       {"collection", 2, kAny, StartCollection},
-      {"fork_repair", 5, kFirst, StartForkRepair},
+      {"fork_repair", 8, kFirst, StartForkRepair},
       {"rebuild", 4, kOnce, StartRebuild},
-      {"log_repair", 2, kAny, StartLogRepair},
-      {"upgrade", 2, kFirst, StartUpgrade},
+      {"log_repair", 3, kAny, StartLogRepair},
+      {"upgrade", 3, kFirst, StartUpgrade},
       {"strong_request", 2, kAny, StartStrongRequests},
       {"eventual_request", 2, kAny, StartEventualRequests},
+      {"release", 2, kAny, StartRelease},
+      {"expiry", 1, kAny, StartExpiry},
+      {"lease", 1, kOnce, StartLeases},
+      {"handover", 2, kOnce, StartHandover},
+      {"read_errors", 1, kFirst, StartReadErrors},
+      {"divergence", 2, kFirst, StartDivergence},
+      {"quiescence", 2, kFirst, StartQuiescence},
   };
   return *recipes;
 }

@@ -36,6 +36,7 @@ struct AimedRunDraft {
   std::string_view step = {};
   NodeId subject = {};
   bool is_in_any_group = false;
+  std::int64_t max_duration_ns = 0;
 };
 
 struct AimRecipe {

@@ -56,12 +56,17 @@ void SetKeyClients(AimSettings& it, AimDice& dice) {
   it.SetBetween("workload.redis", "0.2", "1", "0.6");
   it.Set("workload.value_bytes", R"(["8B",{"one_of":["40B","40B","64B","300B"]}])");
   it.Set("workload.ttl", R"({"dist":"log","min":"30ms","max":"4s"})");
+  // A write that waits is then stored already expired.
+  if (dice.OneIn(3)) it.Set("workload.ttl", R"({"dist":"log","min":"1ms","max":"1s"})");
+  it.SetBetween("workload.shared_tokens", "0.1", "0.7", "0.4");
+  it.SetBetween("workload.ops.stale_get", "3", "30");
   it.SetBetween("workload.ops.delete", "5", "25");
   it.SetBetween("workload.ops.expiring_put", "3", "25", "0.5");
   it.SetBetween("workload.ops.set_expiry", "2", "10", "0.5");
   it.SetBetween("workload.ops.get", "10", "40");
   it.SetBetween("workload.ops.transfer", "1", "3", "0.8");
   it.SetBetween("workload.ops.set_quota", "1", "3", "0.92");
+  if (dice.OneIn(5)) RemoveNoKeys(it);
   // A retry on another node could hide a lost write.
   if (dice.OneIn(2)) it.Set("workload.retry_after", R"("2s")");
   // Any target makes the clients of bursts exist, and aimed faults use them too.
@@ -94,6 +99,26 @@ void SetConnectionClients(AimSettings& it, AimDice& dice) {
   weigh({"history_write", "history_read"}, "40", "150");
   weigh({"history_if", "history_erase", "compact"}, "5", "40");
   if (dice.OneIn(2)) weigh({"grant_lease", "renew_lease", "revoke_lease"}, "5", "50");
+}
+
+// Each is small in a few runs, because together they would leave little work to do.
+void SetRareLimits(AimSettings& it, AimDice& dice) {
+  static constexpr const char* kLimits[][3] = {
+      {"options.max_append_bytes", "60B", "600B"},
+      {"options.max_inflight_bytes", "200B", "2KiB"},
+      {"options.max_unapplied_bytes", "1500B", "4KiB"},
+      {"options.log_cache_bytes", "1B", "1KiB"},
+      {"options.snapshot_bytes", "500B", "4KiB"},
+      {"options.log_keep_lagging", "5", "200"},
+      {"options.max_view_age", "1", "2"},
+      {"options.max_reads_per_round", "1", "3"},
+      {"options.session_window_bytes", "1B", "200B"},
+      {"service.max_batch_txns", "1", "4"},
+  };
+  for (const auto& [key, low, high] : kLimits) {
+    if (dice.OneIn(8)) it.SetBetween(Cat("cluster.", key), low, high);
+  }
+  if (dice.OneIn(16)) it.SetBetween("disk.capacity", "8KiB", "64KiB");
 }
 
 void SetExtremes(AimSettings& it, AimDice& dice) {
@@ -168,7 +193,21 @@ void DrawAimSettings(AimSettings& settings, AimDice& dice) {
   SetUsualCluster(settings);
   SetKeyClients(settings, dice);
   if (dice.OneIn(2)) SetConnectionClients(settings, dice);
+  SetRareLimits(settings, dice);
   SetExtremes(settings, dice);
+}
+
+void RemoveNoKeys(AimSettings& settings) {
+  for (const char* name : {"delete", "expiring_put", "set_expiry", "batch"})
+    settings.Set(Cat("workload.ops.", name), "0");
+}
+
+void UseLeases(AimSettings& settings, AimDice& dice) {
+  SetConnectionClients(settings, dice);
+  settings.Set("workload.connections.ops.configure_history", 2);
+  for (const char* name : {"history_write", "grant_lease", "renew_lease"})
+    settings.SetBetween(Cat("workload.connections.ops.", name), "60", "200");
+  settings.SetBetween("cluster.service.lease_checkpoint_every", "100ms", "500ms");
 }
 
 }  // namespace quorate::sim

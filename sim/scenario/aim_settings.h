@@ -59,5 +59,9 @@ class AimSettings {
 
 // Chooses a workload, small limits, and a few extreme settings.
 void DrawAimSettings(AimSettings& settings, AimDice& dice);
+// Collections keep an eventual namespace's Raft log moving, which can hide a stall.
+void RemoveNoKeys(AimSettings& settings);
+// Adds clients that mostly use short leases.
+void UseLeases(AimSettings& settings, AimDice& dice);
 
 }  // namespace quorate::sim

@@ -71,6 +71,7 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"snapshot.chunk_sent", 2, Sending<SnapshotChunk>()},
       {"snapshot.receiving", 1, IsInInstallPhase<InstallPhase::kReceiving>},
       {"snapshot.last_chunk_sent", 1, Sending<SnapshotChunk>([](auto& it) { return it.last; })},
+      {"snapshot.waiting", 1, IsInInstallPhase<InstallPhase::kWaiting>},
       {"snapshot.flushing", 1, IsInInstallPhase<InstallPhase::kFlushing>},
       {"snapshot.switching", 1, IsInInstallPhase<InstallPhase::kSwitching>},
       {"snapshot.acknowledged", 1,
@@ -121,6 +122,7 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
        Sending<RowsRequest>([](auto& it) { return !it.range.empty(); })},
       {"rebuild.peer_replied", 6, Sending<RowsReply>()},
       {"rebuild.states_merged", 1, "repair.states_merged"},
+      {"rebuild.replayed", 1, "repair.state_replayed"},
       {"rebuild.installing", 2, IsInInstallPhase<InstallPhase::kFlushing>},
       {"rebuild.done", 2,
        Entering([](const Raft& it) { return it.state_fault() == StateFault::kNone; })},
@@ -141,6 +143,27 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"eventual_request.write_sent", 4, Sending<EraEntries>()},
       {"eventual_request.quorum_asked", 2, Sending<EraAsk>()},
       {"eventual_request.entries_pulled", 1, Sending<EraPull>()},
+
+      {"release.proposed", 2, Proposing<EntryKind::kRelease>()},
+      {"release.log_compacted", 2, "era.entries_dropped_that_a_member_lacks"},
+      {"release.entries_skipped", 1, "era.missed_entries_are_gone"},
+
+      {"expiry.proposed", 3, Proposing<EntryKind::kExpire>()},
+      {"expiry.strip_proposed", 1, Proposing<EntryKind::kStrip>()},
+
+      {"lease.key_attached", 3, "txn.put_with_lease"},
+      {"lease.age_logged", 2, "lease.checkpoint"},
+
+      {"handover.ordered", 1, Sending<TimeoutNow>()},
+
+      {"read_errors.recovered", 1, "repair.state_reads_again"},
+      {"read_errors.state_given_up", 1, "repair.unreadable_state_given_up"},
+
+      {"divergence.found_in_strong", 1, "digest.replica_diverged"},
+      {"divergence.found_in_eventual", 1, "era.rows_differ_from_most"},
+
+      {"quiescence.begun", 3, Entering([](const Raft& it) { return it.asleep(); })},
+      {"quiescence.ended", 2, Entering([](const Raft& it) { return !it.asleep(); })},
   };
   // clang-format on
   return *steps;
