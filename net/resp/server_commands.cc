@@ -83,7 +83,7 @@ constexpr CommandsOfRelease kCommandsByRelease[] = {
      "getrange incrbyfloat keys kv.watch ns.history randomkey rename renamenx script setbit "
      "setrange substr touch"},
     {"0.3.0", "backup.age cluster.scrub ns.restore"},
-    {"0.5.0", "kv.del"},
+    {"0.5.0", "kv.del ns.fallback ns.late ns.late.clear"},
 };
 
 const char* FirstReleaseOf(const CommandInfo& info) {
