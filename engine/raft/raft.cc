@@ -241,6 +241,8 @@ void Raft::OnLinkUp(StepContext& context, NodeId peer) {
   // What was in flight may be gone with the old link.
   if (progress->state == ProgressState::kReplicate) BecomeProbing(*progress);
   progress->probe_sent = false;
+  // A restarted peer takes heartbeats without an append to mean that it lacks nothing.
+  progress->paused_until.reset();
   if (IsSentState(*progress)) progress->ResendChunks();
   if (progress->state == ProgressState::kSnapshot) ArmResend(context, *progress);
 }

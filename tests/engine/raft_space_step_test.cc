@@ -105,6 +105,16 @@ TEST(Rule15, APeerWithoutSpaceIsAskedAgainAfterAnElectionTimeout) {
   EXPECT_GT(f.Group().next_wakeup(), over);  // it does not wake up for it for ever
 }
 
+TEST(Rule15, APeerWithoutSpaceLearnsTheCommitIndexWhenItReconnects) {
+  Fixture f;
+  f.Lead();
+  f.From(3, NoSpace(f));
+  const Effects& effects = f.Step(LinkUp{NodeId(3), BootNumber(2), LinkSession(2)});
+  const std::vector<AppendRequest> appends = Fixture::Sent<AppendRequest>(effects, 3);
+  ASSERT_EQ(appends.size(), 1u);
+  EXPECT_EQ(appends[0].commit, f.Group().commit());
+}
+
 TEST(Rule15, ADiskThatIsNearlyFullTakesWhatALeadershipRestsOn) {
   Fixture f;
   f.Step(DiskSpace{Space::kLow});
