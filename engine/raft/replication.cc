@@ -489,6 +489,7 @@ void Raft::EmitApply(StepContext& context) {
 }
 
 void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
+  if (needs_state_) return;  // it was given up while the entries were being read
   const Index first = Next(applied_.index);
   INVARIANT(applied_.index + Count(entries.size()) <= commit_);
   const std::uint64_t to_checkpoint =
