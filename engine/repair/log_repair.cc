@@ -117,6 +117,15 @@ std::vector<GroupId> LogRepair::GroupsWithHoles() const {
   return groups;
 }
 
+std::vector<LogPosition> LogRepair::HopelessHoles(GroupId group) const {
+  std::vector<LogPosition> holes;
+  for (const auto& [log, pass] : passes_) {
+    if (log.group == group && pass.hole && pass.hole->hopeless_rounds > 0)
+      holes.push_back(pass.hole->position);
+  }
+  return holes;
+}
+
 MonoTime LogRepair::NextWakeup() const {
   MonoTime at = kNever;
   if (reading_ != PortRequest()) return at;

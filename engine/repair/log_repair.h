@@ -49,6 +49,8 @@ class LogRepair {
     return first != passes_.end() && first->first.group == group;
   }
   std::vector<GroupId> GroupsWithHoles() const;
+  // The entries of the group for which a round has found no copy.
+  std::vector<LogPosition> HopelessHoles(GroupId group) const;
 
  private:
   struct Hole {

@@ -368,7 +368,8 @@ constexpr CheckRow kCheckRows[] = {
      "replies to a repair are true, a node gives up an entry only on the replies of enough "
      "members, and a rebuild destroys nothing before it has succeeded"},
     {Check::kRefusalRules, "STEP-9",
-     "a refusal has the cause that it names, no write that may be in a log is refused, and each "
+     "a local read waits for its token and for nothing else, a refusal has the cause that it "
+     "names, no write that may be in a log is refused, and each "
      "request ends by its deadline"},
 
     // ## Liveness
@@ -412,13 +413,15 @@ constexpr CheckRow kCheckRows[] = {
      "has eventual entries which it lacks, while other nodes stay down"},
     {Check::kReadyNodeServes, "READY-1",
      "a node does not report that it is ready while it is cut off from the quorum that it needs, "
-     "lacks what was committed before its boot, or refuses eventual writes because of its "
+     "lacks a usable state or what was committed before its boot, or refuses eventual writes "
+     "because of its "
      "timestamps"},
     {Check::kServingNodeIsReady, "READY-2",
      "a node that serves an eventual namespace without a quorum reports that it is ready for "
      "eventual clients"},
     {Check::kAlarmIsRaised, "ALARM-1",
-     "a node raises an alarm in time if its log or state store hangs, if it has no leader, or if "
+     "a node raises an alarm in time if its state is lost, has diverged or has a forked log, if "
+     "its log or state store hangs, if it has no leader, or if "
      "it refuses eventual writes for its timestamps or its unreplicated entries"},
     {Check::kAlarmHasCause, "ALARM-2",
      "no node of a cluster that has long been free of faults raises an alarm about a stall or a "

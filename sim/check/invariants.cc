@@ -6,6 +6,7 @@
 #include "sim/check/expiry.h"
 #include "sim/check/invariants/checkers.h"
 #include "sim/check/late_writes.h"
+#include "sim/check/steps/step_checks.h"
 #include "sim/check/timestamp_lag.h"
 #include "sim/check/upgrade.h"
 
@@ -19,6 +20,7 @@ struct Invariants::Parts : Checkers {
         late_writes(verdicts, eras),
         fallback_contents(verdicts, late_writes.fallback()),
         expiry(verdicts, options.era.clock.bound),
+        steps(verdicts, eras),
         timestamp_lag(verdicts, options.era.clock.bound),
         upgrade(verdicts) {}
   GhostNode& At(NodeId id) { return cluster.Node(id); }
@@ -29,6 +31,7 @@ struct Invariants::Parts : Checkers {
   LateWriteCheck late_writes;
   FallbackContentCheck fallback_contents;
   ExpiryCheck expiry;
+  StepChecks steps;
   TimestampLagCheck timestamp_lag;
   UpgradeCheck upgrade;
   std::vector<GroupView> views;  // reused by every step
@@ -191,6 +194,7 @@ ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
 LateWriteCheck& Invariants::late_writes() { return parts_->late_writes; }
 Dates& Invariants::dates() { return parts_->dates; }
 ExpiryCheck& Invariants::expiry() { return parts_->expiry; }
+StepChecks& Invariants::steps() { return parts_->steps; }
 UpgradeCheck& Invariants::upgrade() { return parts_->upgrade; }
 
 Index Invariants::committed(GroupId group) const {

@@ -28,6 +28,7 @@ class EraRowsCheck;
 class Eras;
 class ExpiryCheck;
 class LateWriteCheck;
+class StepChecks;
 class UpgradeCheck;
 class Verdicts;
 struct GroupView;
@@ -98,6 +99,7 @@ class Invariants {
   LateWriteCheck& late_writes();
   Dates& dates();
   ExpiryCheck& expiry();
+  StepChecks& steps();
   UpgradeCheck& upgrade();
 
   // ---- the same on plain views, for tests -------------------------------------------------------------

@@ -8,6 +8,7 @@
 #include "sim/check/dates.h"
 #include "sim/check/era_rows.h"
 #include "sim/check/limits.h"
+#include "sim/check/steps/step_checks.h"
 #include "sim/check/upgrade.h"
 #include "sim/history/late_model.h"
 #include "sim/history/reference_model.h"
@@ -89,6 +90,7 @@ StepObserver::StepObserver(const Hardware& hardware, Host& host, const Recovered
                     !recovered.has_unreadable_entries);
     watch.OnBoot(id_, recovered, boot);
     watch.OnOptions(id_, options);
+    watch.steps().OnBoot(recovered);
     shared_.membership.OnBoot(id_, recovered);
     shared_.lag.OnBoot(recovered, hardware.now().mono);
     watch.dates().OnDrift(hardware.clock.drift_ppm());
@@ -106,6 +108,8 @@ void StepObserver::AfterStart() {
     watch.OnTime(shared_.now());
     watch.OnClock(id_, hardware_.now().mono);
     watch.OnStart(id_, replica(), host_.last_effects());
+    if (!replica().stopped())
+      watch.steps().OnStep(replica(), Wakeup{}, host_.last_effects(), hardware_.now());
     watch.expiry().OnClock(id_, ReadClock(), Wakeup{});
   });
   if (!shared_.trace.textual()) return;
@@ -138,6 +142,8 @@ void StepObserver::AfterStep(const Input& input) {
     watch.expiry().OnEffects(id_, replica, effects);
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
+    if (shared_.has_restored_origins) watch.steps().AllowForks();
+    watch.steps().OnStep(replica, input, effects, now);
     if (!shared_.has_restored_origins) shared_.lag.OnStep(replica, input, now);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
@@ -163,6 +169,10 @@ void StepObserver::AfterWorkStep(const Input& result) {
   if (const Merged* merged = std::get_if<Merged>(&result)) ReportMerged(merged->group);
   if (applied != nullptr && applied->mode.mode == Mode::kEventual) ReportMerged(applied->group);
   if (const auto* to = std::get_if<GenerationSwitched>(&result); to != nullptr && to->ok) {
+    const Raft* const raft = replica().group(to->group);
+    if (replica().era(to->group) != nullptr && raft->log().start().generation == to->generation &&
+        shared_.invariants.eras().IsKnown({to->group, to->mode.era}))
+      ReportMerged(to->group);
     shared_.Watch([&](Invariants& watch) {
       watch.conflicts().OnStateReplaced(
           id_, to->group,
@@ -290,8 +300,10 @@ void StepObserver::ReportMerged(GroupId group) {
     const EraId era{group, meta.mode.era};
     const MemKv& map = hardware_.disk.map;
     if (!watch.eras().IsAbsent(id_, era)) watch.conflicts().OnMerged(era, meta.merged);
-    // A sample, because it reads the whole state.
-    if (shared_.events % (16 + meta.row_count) != 0 || map.HoldsCorruption()) return;
+    // A sample, because it reads the whole state. The next collection hides what one has removed too early.
+    const bool has_applied = applied_[group] != meta.applied;
+    const std::uint64_t every = has_applied ? 1 + meta.row_count / 64 : 16 + meta.row_count;
+    if (shared_.events % every != 0 || map.HoldsCorruption()) return;
     watch.era_rows().OnState(id_, era,
                              {meta.merged,
                               meta.applied.index,

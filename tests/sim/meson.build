@@ -26,6 +26,7 @@ sim_tests = [
   'check_snapshot_test',
   'check_standings_test',
   'check_standstill_test',
+  'check_step_rules_test',
   'check_step_test',
   'check_switch_marks_test',
   'check_switch_watch_test',

@@ -1,0 +1,122 @@
+#include "sim/check/steps/collection_rules.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr StepRule<Check::kCollectionRules> kCollectionRule;
+
+void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedger& ledger) {
+  const Raft& raft = step.raft;
+  kCollectionRule(step, raft.configuration_index() <= raft.applied(),
+                  "collects before it knows all writers");
+  if (collect.upto <= step.era->horizon()) return;  // a further page
+  VersionVector older;
+  for (const auto& [origin, stamps] : ledger.stamps) {
+    const auto count = std::ranges::upper_bound(stamps, collect.upto) - stamps.begin();
+    older.Raise(origin, std::min(OriginSeq(static_cast<std::uint64_t>(count)),
+                                 step.era->have().Of(origin)));
+  }
+  kCollectionRule(step, collect.needs.Covers(older), "collects up to ", collect.upto,
+                  " without naming all entries up to there");
+  for (const NodeId member : raft.configuration().Members()) {
+    if (member == raft.self()) continue;
+    kCollectionRule(step, ledger.epochs[member] >= raft.configuration().epoch, "collects while n",
+                    member, " may take entries from a former member");
+    kCollectionRule(step, ledger.floors[member].Covers(older), "collects while n", member,
+                    " may refresh a key without having seen its tombstone");
+  }
+  for (const auto& [dot, seen] : ledger.refreshes)
+    kCollectionRule(step,
+                    seen.Covers(older) || collect.needs.Holds(dot) || !step.era->have().Holds(dot),
+                    "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
+                    ", which has not seen all that is collected");
+}
+
+void CheckRelease(const GroupStep& step, VersionVector released, const VersionVector& earlier) {
+  released.Join(earlier);
+  const auto holds_all = [&](NodeId voter) {
+    return std::ranges::all_of(released.origins(), [&](const OriginAt& last) {
+      return step.eras.HoldsOrLost(voter, step.era_id(), last);
+    });
+  };
+  kCollectionRule(step, IsTrueOfMost(step.raft.configuration().incoming, holds_all),
+                  "releases entries that no single majority holds");
+}
+
+void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVector& released) {
+  for (const Entry& entry : apply.entries) {
+    if (entry.kind == EntryKind::kCollect) {
+      const Collect collect = DecodeCollect(entry.payload.bytes()).value_or(Collect());
+      kCollectionRule(step,
+                      apply.entries.size() == 1 && (collect.era != step.era->era() ||
+                                                    step.era->merged().Covers(collect.needs)),
+                      "applies a collection before it has merged what that names");
+    } else if (entry.kind == EntryKind::kRelease) {
+      const Release release = DecodeRelease(entry.payload.bytes()).value_or(Release());
+      if (release.era != step.era->era() || step.raft.replays() ||
+          step.raft.configuration().Members().size() == 1)
+        continue;
+      kCollectionRule(step, step.era->merged().Covers(release.upto),
+                      "applies a release before it has merged what that names");
+      released.Join(release.upto);
+    }
+  }
+}
+
+}  // namespace
+
+void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLedger>& ledgers) {
+  if (step.before.standing.era != step.raft.mode().era) *this = {};
+  step.Sent<EraGossip>([&](const Send&, const EraGossip& gossip) {
+    const auto* const report = std::get_if<EraHave>(&gossip.message);
+    if (report == nullptr) return;
+    CollectionLedger& of_era = ledgers[{step.raft.group(), gossip.era}];
+    const NodeId self = step.raft.self();
+    of_era.epochs[self] = std::max(of_era.epochs[self], report->members);
+    of_era.floors[self].Join(report->refresh_floor.value_or(report->have));
+  });
+  if (step.era == nullptr || !step.era->is_fenced() || step.installs_state()) {
+    horizon_at_fence_.reset();
+  } else {
+    const Stamp horizon = step.era->horizon();
+    kCollectionRule(step, std::exchange(horizon_at_fence_, horizon).value_or(horizon) == horizon,
+                    "counts on a collection that its fence has voided");
+  }
+  if (step.era == nullptr || step.may_have_forks || !step.eras.IsTracked(step.era_id())) return;
+  CollectionLedger& ledger = ledgers[step.era_id()];
+  step.Emitted<Prepare>([&](const Prepare&) { merged_.Join(step.era->merged()); });
+  step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
+    if (append.era == step.era->era() && append.origin == step.era->own())
+      OnAppend(step, append, ledger);
+  });
+  step.Emitted<Apply>([&](const Apply& apply) { CheckCleanupIsReady(step, apply, released_); });
+  step.Proposed([&](Index, const Entry& entry) {
+    const std::string_view bytes = entry.payload.bytes();
+    if (entry.kind == EntryKind::kCollect)
+      CheckCollect(step, DecodeCollect(bytes).value_or(Collect()), ledger);
+    if (entry.kind == EntryKind::kRelease)
+      CheckRelease(step, DecodeRelease(bytes).value_or(Release()).upto, released_);
+  });
+}
+
+// It replaces the entries that a crash has taken.
+void CollectionRules::OnAppend(const GroupStep& step, const AppendOrigin& append,
+                               CollectionLedger& ledger) {
+  std::vector<Stamp>& stamps = ledger.stamps[append.origin];
+  stamps.resize(append.first.value() - 1);
+  for (const OriginEntry& entry : append.entries) {
+    stamps.push_back(entry.stamp);
+    const OriginAt dot{append.origin, OriginSeq(stamps.size())};
+    ledger.refreshes.erase(dot);
+    EventualWrites writes;
+    if (!DecodeWrites(entry.payload.bytes(), writes) ||
+        std::ranges::none_of(writes, &EventualWrite::is_refresh))
+      continue;
+    VersionVector& seen = ledger.refreshes[dot] = merged_;
+    seen.Raise(dot.origin, dot.seq);
+    kCollectionRule(step, seen.Covers(ledger.floors[step.raft.self()]),
+                    "refreshes a key before it has merged what it has acknowledged");
+  }
+}
+
+}  // namespace quorate::sim

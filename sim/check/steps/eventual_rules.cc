@@ -1,0 +1,129 @@
+#include "sim/check/steps/eventual_rules.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr StepRule<Check::kEventualRules> kEventualRule;
+
+void CheckEventualWrites(const GroupStep& step) {
+  const Era& era = *step.era;
+  const Raft& raft = step.raft;
+  const bool is_fenced = raft.mode().phase > quorate::Phase::kPredrain;
+  for (const auto& [origin, log] : era.logs())
+    kEventualRule(step, is_fenced || era.clock().last() >= log.last().stamp,
+                  "has a clock that is behind its entries of origin ", origin);
+  step.Emitted<Prepare>([&](const Prepare&) {
+    kEventualRule(step, !is_fenced && !era.spoiled(),
+                  "accepts a write while it is fenced or has diverged");
+    const Index applied = std::max(raft.applied(), raft.log().start().entry.index);
+    kEventualRule(step, raft.ConfigurationAt(applied).configuration.IsVoter(raft.self()),
+                  "accepts a write without being a voter");
+    kEventualRule(step, !step.replica.group(kSystemGroup)->replays(),
+                  "accepts a write before it knows its current origin");
+  });
+  step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
+    if (append.era == era.era() && append.origin == era.own() &&
+        std::holds_alternative<Wakeup>(step.input))
+      kEventualRule(step, !is_fenced && step.replica.clock().verified(),
+                    "makes a promise while it is fenced or has no cluster time");
+  });
+  step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
+    if (report.fence != Index())
+      kEventualRule(step, report.have == era.have(),
+                    "reports its fence before its entries are durable");
+    if (report.still)
+      kEventualRule(step, report.have == era.merged(),
+                    "reports the digest of rows that lack some of its entries");
+  });
+}
+
+}  // namespace
+
+void EventualRules::OnStep(const GroupStep& step) {
+  TrackMembers(step);
+  TrackRounds(step);
+  if (step.raft.state_fault() != StateFault::kNone) shown_ = {};
+  if (step.era == nullptr) return;
+  CheckEventualWrites(step);
+  for (const auto& [open, reply] : step.traffic.replies) {
+    const RequestKind kind = open->request.kind;
+    Token token;
+    if (step.may_have_forks || reply->outcome.token.empty() ||
+        !Decode(reply->outcome.token.bytes(), token) || token.era != step.era->era())
+      continue;
+    if (kind == RequestKind::kRead || kind == RequestKind::kStaleRead)
+      CheckRead(step, *open, token);
+    if (kind == RequestKind::kWrite && open->request.copies == kQuorumOfCopies)
+      CheckQuorumWrite(step);
+  }
+}
+
+void EventualRules::TrackMembers(const GroupStep& step) {
+  const Raft& raft = step.raft;
+  if (members_.incoming.empty() || members_.epoch != raft.configuration().epoch)
+    members_ = raft.ConfigurationAt(std::max(raft.applied(), raft.log().start().entry.index))
+                   .configuration;
+  if (!step.keeps_era() || step.before.replays || raft.mode().phase != quorate::Phase::kSteady)
+    return epochs_.clear();
+  // Until a report with tips has arrived, the node may ignore the others.
+  step.ReceivedInEra<EraHave>([&](const EraHave& report) {
+    const NodeId from = step.traffic.from;
+    if (members_.IsMember(from) && (!report.tips.empty() || epochs_.contains(from)))
+      epochs_[from] = report.members;
+  });
+}
+
+void EventualRules::CheckQuorumWrite(const GroupStep& step) const {
+  const auto counts = [this](NodeId voter) {
+    return !epochs_.contains(voter) || epochs_.at(voter) <= members_.epoch;
+  };
+  kEventualRule(step, IsTrueOfMost(members_.incoming, counts),
+                "acknowledges a quorum write with voters that have moved on to other members");
+}
+
+void EventualRules::TrackRounds(const GroupStep& step) {
+  const NodeId from = step.traffic.from;
+  const std::uint32_t era = step.raft.mode().era;
+  for (OpenRequest* const request : step.traffic.requests) {
+    request->last_round = last_round_;
+    request->members_epoch = members_.epoch;
+  }
+  step.Received<EraGossip>([&](const EraGossip& gossip) {
+    if (const auto* const ask = std::get_if<EraAsk>(&gossip.message))
+      asked_by_[from] = std::max(asked_by_[from], Round(gossip.era, ask->round));
+  });
+  step.ReceivedInEra<EraHave>([&](const EraHave& report) {
+    // Under a later configuration, its sender may belong to no majority that this node knows.
+    if (report.round == 0 || report.members > members_.epoch) return;
+    VersionVector& least =
+        replies_[from].try_emplace({era, report.round}, report.have).first->second;
+    if (!report.have.Covers(least)) least.Meet(report.have);
+  });
+  step.SentInEra<EraAsk>([&](const Send&, const EraAsk& ask) { last_round_ = {era, ask.round}; });
+  step.SentInEra<EraHave>([&](const Send& send, const EraHave& report) {
+    if (report.round == 0) return;
+    kEventualRule(step, Round(era, report.round) <= asked_by_[send.to], "answers round ",
+                  report.round, " of n", send.to, ", which was not requested over this link");
+    kEventualRule(step, !step.raft.replays() || !step.before.replays,
+                  "answers a quorum read before it knows its mode");
+  });
+}
+
+void EventualRules::CheckRead(const GroupStep& step, const OpenRequest& read, const Token& shown) {
+  kEventualRule(step, shown.era != shown_.era || shown.seen.Covers(shown_.seen),
+                "shows fewer entries than it has shown before");
+  shown_ = shown;
+  if (read.request.read_level != ReadLevel::kQuorum) return;
+  const auto has_replied = [&](NodeId voter) {
+    const std::map<Round, VersionVector>& replies = replies_[voter];
+    return voter == step.raft.self() ||
+           std::any_of(replies.upper_bound(read.last_round), replies.end(),
+                       [&](const auto& one) { return shown.seen.Covers(one.second); });
+  };
+  // During a change of members, the round may have used the former voters.
+  kEventualRule(
+      step, members_.epoch != read.members_epoch || IsTrueOfMost(members_.incoming, has_replied),
+      "answers a quorum read without what a majority has reported since it arrived");
+}
+
+}  // namespace quorate::sim
