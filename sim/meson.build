@@ -239,6 +239,7 @@ sim_batches = {
     'phases/phases_scan.cc',
     'phases/phases_sound.cc',
     'phases/probe.cc',
+    'phases/reservations.cc',
     'phases/resource_meter.cc',
     'phases/serving.cc',
     'phases/stuck_replicas.cc',

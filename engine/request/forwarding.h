@@ -57,6 +57,7 @@ class Forwarding {
   MonoTime NextWakeup() const { return table_.NextWakeup(); }
   // The pending requests of clients. The node's own session openings, at most one per group, do not count.
   std::size_t size() const { return table_.of_clients(); }
+  const WriteNumbers& numbers() const { return numbers_; }
   // Whether any state is kept for requests of this group.
   bool Keeps(GroupId group) const { return reads_.Keeps(group) || numbers_.Keeps(group); }
 

@@ -177,6 +177,14 @@ std::optional<RequestId> WriteNumbers::Front(GroupId group, Queue queue) const {
   return waiting.front();
 }
 
+bool WriteNumbers::IsInUse() const {
+  const auto has_numbers_out = [](const ImplicitSession& one) { return !one.numbers.HasRoom(1); };
+  return std::ranges::any_of(groups_, [&](const auto& one) {
+    return !one.second.waiting_for_session.empty() ||
+           std::ranges::any_of(one.second.sessions, has_numbers_out);
+  });
+}
+
 void WriteNumbers::ForgetDropped(const Catalogue& catalogue) {
   std::erase_if(groups_, [&](const auto& one) {
     return one.first != kSystemGroup && catalogue.IsGone(one.first);

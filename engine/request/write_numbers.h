@@ -55,6 +55,8 @@ class WriteNumbers {
 
   void ForgetDropped(const Catalogue& catalogue);
   bool Keeps(GroupId group) const { return groups_.contains(group); }
+  // Whether some write has a number of an implicit session, or waits for one.
+  bool IsInUse() const;
 
  private:
   struct ImplicitSession {

@@ -26,6 +26,7 @@ class LongReads {
   void Close(ConnectionId connection);
   void Advance(const Context& context);
   bool HasWork() const { return !reads_.empty() && !IsLoading(); }
+  std::size_t bytes() const { return bytes_; }
   // When `Advance` is due at the latest.
   MonoTime NextWakeup() const { return !reads_.empty() && IsLoading() ? timer_.hung_at() : kNever; }
 

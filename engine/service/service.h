@@ -75,6 +75,8 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   std::size_t requests_in_flight() const {
     return engine_.size() + parts_.reads.loading_batches() + (parts_.procedures.empty() ? 0 : 1);
   }
+  const WriteBudget& write_budget() const { return budget_; }
+  const LongReads& long_reads() const { return long_reads_; }
 
   // ---- ClientsPort
   void Answer(RequestId request, const Outcome& outcome) override;

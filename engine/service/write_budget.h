@@ -41,6 +41,12 @@ class WriteBudget {
   void Release(const Context& context, Ticket ticket);
   // The next queued write that may start or has waited too long. Call it after each `Release`, until it returns nullopt.
   std::optional<Decision> Next(const Context& context);
+  // Of the grants and the queued writes.
+  std::size_t bytes() const {
+    std::size_t sum = 0;
+    for (const Pool& pool : pools_) sum += pool.used + pool.queued_bytes;
+    return sum;
+  }
 
  private:
   struct Pool {

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "sim/phases/reservations.h"
 #include "sim/shared/liveness.h"
 
 namespace quorate::sim {
@@ -45,10 +46,12 @@ void AvailabilityMonitor::OnLook(const Soundness& sound) {
   TrueFor(whole_since_, sound.IsWhole());
   equal_disks_.OnLook(sound);
   hung_leaders_.OnLook(sound);
+  stuck_replicas_.OnLook(sound);
   for (const auto& machine : machines_) LookAtHang(*machine, sound);
   for (const GroupId group : shared_.members.groups()) LookAtGroup(group, sound);
   for (const auto& machine : machines_) {
     if (machine->serving() && !machine->paused()) LookAtAlarms(*machine);
+    if (machine->serving()) CheckNothingIsReserved(shared_.verdicts, *machine);
     LookAtRemoved(*machine, sound);
   }
   last_look_ns_ = shared_.now();

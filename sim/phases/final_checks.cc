@@ -9,6 +9,7 @@
 #include "engine/rows/row.h"
 #include "sim/check/late_writes.h"
 #include "sim/client/outage_steps.h"
+#include "sim/phases/reservations.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 
@@ -36,16 +37,34 @@ const ModeState& ModeAt(const Machine& machine, GroupId group) {
   return machine.replica()->group(group)->mode();
 }
 
-std::deque<Probe::Kind> AllProbeKinds(Mode mode) {
+std::deque<Probe::Kind> AllProbeKinds(const Machine& voter, GroupId group) {
   using enum Probe::Kind;
   std::deque kinds = {kRead,  kWrite,        kWaitForMajority, kStaleRead,
                       kRange, kWriteWithTtl, kInspection};
-  if (mode == Mode::kStrong) {
-    kinds.insert(kinds.end(), {kWriteWithId, kConditionalWrite, kProcedure, kDelete});
+  if (voter.replica()->cluster_version() >= kClusterVersion3) kinds.push_back(kRefresh);
+  if (ModeAt(voter, group).mode == Mode::kStrong) {
+    const StateMachine* const state = voter.host()->machine(group);
+    if (state != nullptr && state->history() != nullptr)
+      kinds.insert(kinds.end(), {kGrantLease, kLeasedWrite, kRenewLease, kRevokeLease});
+    kinds.insert(kinds.end(), {kBoundedRead, kWriteWithId, kConditionalWrite, kProcedure, kDelete});
   } else {
     kinds.insert(kinds.end(), {kQuorumRead, kQuorumWrite, kDelete});
   }
   return kinds;
+}
+
+// As before a shutdown. The probes then meet a leader whose state no client has used yet. An outsider could not serve them.
+void HandOverAllGroups(const FinalChecks::Namespace& first) {
+  for (Machine* const voter : first.voters) {
+    const Replica& replica = *voter->replica();
+    const auto is_healed_or_silent = [&](const PeerLink& link) {
+      return std::ranges::count(first.voters, link.node, &Machine::id) > 0 ||
+             voter->now().mono - link.heard > replica.options().election_timeout_max;
+    };
+    if (voter->Leads(first.group) &&
+        std::ranges::all_of(replica.peers().links(), is_healed_or_silent))
+      return voter->Order(TransferLeadership{kEveryGroup, NodeId()});
+  }
 }
 
 // A tombstone of an eventual era, or a row that had expired by `date_ms`.
@@ -121,6 +140,7 @@ bool FinalChecks::IsStepDone() {
 
 void FinalChecks::StartProbes() {
   using enum Probe::Kind;
+  if (step_ == Step::kServe && !namespaces_.empty()) HandOverAllGroups(namespaces_.front());
   if (step_ == Step::kSwitch) {
     std::erase_if(namespaces_, [this](const Namespace& one) {
       // A joint configuration that waits to be left allows no switch, and nor does fallback.
@@ -139,9 +159,13 @@ void FinalChecks::StartProbes() {
       continue;
     }
     for (Machine* const voter : one.voters) {
-      std::deque kinds =
-          nth < kFullyProbedNamespaces ? AllProbeKinds(mode) : std::deque{kRead, kWrite};
+      std::deque kinds = nth < kFullyProbedNamespaces ? AllProbeKinds(*voter, one.group)
+                                                      : std::deque{kRead, kWrite};
+      // The port of the lock clients takes all notifications of the node's watches.
+      if (nth < kFullyProbedNamespaces && shared_.lock_clients == nullptr) kinds.front() = kWatch;
       if (mode == Mode::kEventual && one.is_whole) kinds.push_back(kWriteToAll);
+      if (nth == 0 && one.is_whole && voter->replica()->cluster_version() >= kClusterVersion6)
+        kinds.push_back(kConflicts);
       if (nth == 0 && shared_.members.IsSureMember(kSystemGroup, voter->id()))
         kinds.push_back(kCatalogueRead);
       AddProbe(*voter, one.group, std::move(kinds));
@@ -150,6 +174,7 @@ void FinalChecks::StartProbes() {
 }
 
 void FinalChecks::AddProbe(Machine& machine, GroupId group, std::deque<Probe::Kind> kinds) {
+  CheckNothingIsReserved(shared_.verdicts, machine);
   probes_.emplace_back(machine, group, std::move(kinds),
                        static_cast<std::uint32_t>(probes_.size()));
 }

@@ -1,6 +1,6 @@
 // sim/phases/final_checks.h — what the healed cluster still owes after its clients have stopped and its states are scanned.
 //
-// Model: four steps, each with a deadline. The nodes clear their alarms and remove their garbage; each voter serves each kind
+// Model: four steps, each with a deadline. The nodes clear their alarms and remove their garbage; a leader hands over, and each voter serves each kind
 //   of request (probe.h); a namespace that has been eventual switches its mode; its voters serve again. Whatever needs every
 //   member is due only where all were healed.
 // Reported ids: ALARM-4, GC-1, LIVE-13.

@@ -12,11 +12,13 @@ namespace quorate::sim {
 namespace {
 
 constexpr std::uint32_t kFirstProbeClient = 10'000;
+constexpr std::int64_t kProbeTtlMs = 3'600'000;
 
 constexpr std::array kProbeNames = {"read",
                                     "write",
                                     "stale read",
                                     "range",
+                                    "watch",
                                     "write with a TTL",
                                     "delete",
                                     "wait for a majority",
@@ -25,12 +27,21 @@ constexpr std::array kProbeNames = {"read",
                                     "write with a request ID",
                                     "conditional write",
                                     "procedure",
+                                    "read with a maximum lag",
+                                    "grant of a lease",
+                                    "write with a lease",
+                                    "renewal of a lease",
+                                    "revocation of a lease",
+                                    "change of a TTL",
+                                    "list of conflicts",
                                     "quorum read",
                                     "quorum write",
                                     "write to all members",
                                     "switch to strong",
                                     "switch to eventual"};
 static_assert(kProbeNames.size() == static_cast<std::size_t>(Probe::Kind::kSwitchToEventual) + 1);
+
+std::string ProbeKeyOf(const Machine& machine) { return absl::StrCat("~", machine.id().value()); }
 
 }  // namespace
 
@@ -55,8 +66,12 @@ std::optional<std::string> Probe::Poll() {
   }
   if (kinds_.empty()) return std::nullopt;
   if (machine_.serving() && !std::exchange(is_waiting_, true)) {
-    ClientRequestItem request = NextRequest();
-    machine_.adapter().Receive({socket_, socket_->calls_sent++, {std::move(request)}});
+    std::vector items = {NextRequest()};
+    if (kinds_.front() == Kind::kWatch && reader_.watches.empty())
+      items.push_back(
+          {group_,
+           ScriptedWatch{.key = ProbeKeyOf(machine_), .resets = true, .starts_with_rows = true}});
+    machine_.adapter().Receive({socket_, socket_->calls_sent++, std::move(items)});
     machine_.ScheduleService();
   }
   return absl::StrCat(NodeName(machine_.id()), " serves no ",
@@ -66,15 +81,20 @@ std::optional<std::string> Probe::Poll() {
 
 ClientRequestItem Probe::NextRequest() {
   using Form = ConnectionRequest::Kind;
-  const std::string key = absl::StrCat("~", machine_.id().value());
+  const std::string key = ProbeKeyOf(machine_);
   const std::string value = absl::StrCat("c", reader_.client, ".", socket_->calls_sent);
   const std::string get = EncodedTxn({GetOp{key}});
   const std::string put = EncodedTxn({PutOp{key, value}});
   const auto data = [this](ConnectionRequest request) {
     return ClientRequestItem{group_, DataRequest{std::move(request)}};
   };
+  const auto strong = [&](const TxnOp& op) {
+    return data({.txn = EncodedTxn({op}), .required_mode = Mode::kStrong});
+  };
+  const std::int64_t lease = reader_.client;
   switch (kinds_.front()) {
     case Kind::kRead:
+    case Kind::kWatch:
       return data({.txn = get});
     case Kind::kWrite:
       return data({.txn = put});
@@ -83,7 +103,7 @@ ClientRequestItem Probe::NextRequest() {
     case Kind::kRange:
       return data({.kind = Form::kRead, .txn = EncodedTxn({RangeOp{key, "", 1}})});
     case Kind::kWriteWithTtl:
-      return data({.txn = EncodedTxn({PutOp{key, value, {Ttl::Kind::kRelative, 3'600'000}}})});
+      return data({.txn = EncodedTxn({PutOp{key, value, {Ttl::Kind::kRelative, kProbeTtlMs}}})});
     case Kind::kDelete:
       return data({.txn = EncodedTxn({DeleteOp{key}})});
     case Kind::kWaitForMajority:
@@ -104,6 +124,20 @@ ClientRequestItem Probe::NextRequest() {
           {.txn = EncodeTxn({{{key, TxnCompare::Test::kPresent}}, {PutOp{key, value}}, {}})});
     case Kind::kProcedure:
       return data({.kind = Form::kProcedure, .txn = EncodedTxn({GetOp{key}, PutOp{key, value}})});
+    case Kind::kBoundedRead:
+      return data({.kind = Form::kRead, .txn = get, .span_ns = Milliseconds(1).ns});
+    case Kind::kGrantLease:
+      return strong(HistoryOpOf(history::Grant{lease, kProbeTtlMs}));
+    case Kind::kLeasedWrite:
+      return strong(HistoryOpOf(history::Write{.key = key, .value = value, .lease = lease}));
+    case Kind::kRenewLease:
+      return strong(HistoryOpOf(history::Renew{lease}));
+    case Kind::kRevokeLease:
+      return strong(HistoryOpOf(history::Revoke{lease}));
+    case Kind::kRefresh:
+      return data({.txn = EncodedTxn({ExpireOp{key, {Ttl::Kind::kRelative, kProbeTtlMs}}})});
+    case Kind::kConflicts:
+      return {group_, service::ListConflicts{group_, {}}};
     case Kind::kQuorumRead:
       return data({.kind = Form::kRead, .txn = get, .level = ConnectionRequest::Level::kQuorum});
     case Kind::kQuorumWrite:
@@ -122,6 +156,8 @@ bool Probe::IsServed(const service::Result& result) const {
   if (result.is_done()) {
     if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
       return std::cmp_greater_equal(replicas->count, copies_to_await_);
+    if (const auto* const conflicts = std::get_if<ConflictReport>(&result.body))
+      return conflicts->missing.empty();
     const auto* const reply = std::get_if<SwitchReply>(&result.body);
     return reply == nullptr ||
            (reply->now.mode == Mode::kStrong) == (kinds_.front() == Kind::kSwitchToStrong);

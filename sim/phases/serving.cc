@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "engine/health/route.h"
 
 namespace quorate::sim {
 namespace {
@@ -40,6 +41,8 @@ void ServingMonitor::OnLook(const Soundness& sound) {
     if (group == kSystemGroup) continue;
     for (const auto& machine : machines_) {
       LookAtBoot(*machine, group, sound);
+      if (machine->serving() && machine->replica()->group(group) != nullptr)
+        LookAtDamage(*machine, *machine->replica()->group(group));
       Seen& seen = seen_[{machine->id(), group}];
       const bool is_sound = sound.nodes[shared_.EndpointOf(machine->id())];
       const Raft* const raft = is_sound ? machine->replica()->group(group) : nullptr;
@@ -143,6 +146,27 @@ void ServingMonitor::LookAtQuorum(const Machine& machine, const Raft& raft, Seen
   const char* const problem = EventualProblemOf(machine, group);
   shared_.verdicts.Expect(Check::kServingNodeIsReady, problem == nullptr,
                           [&] { return describe(problem); });
+}
+
+void ServingMonitor::LookAtDamage(const Machine& machine, const Raft& raft) {
+  const Replica& replica = *machine.replica();
+  const GroupId group = raft.group();
+  const Era* const era = replica.era(group);
+  const bool is_lost = raft.state_fault() == StateFault::kLost;
+  const bool has_diverged =
+      raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled());
+  if (is_lost) ExpectAlarm(machine, "state_lost");
+  if (has_diverged) ExpectAlarm(machine, "replica_diverged");
+  if (era != nullptr && !era->forks().empty()) ExpectAlarm(machine, "origin_forked");
+  if (!raft.replays() && !has_diverged && !replica.removal().is_removed()) return;
+  const Route route = RouteOf(replica, machine.host()->health(), group, machine.now().mono);
+  const bool attracts_clients =
+      ReportsReady(machine, group) || route.serves || route.target == machine.id() ||
+      (raft.mode().mode == Mode::kEventual && EventualProblemOf(machine, group) == nullptr);
+  shared_.verdicts.Expect(Check::kReadyNodeServes, !attracts_clients, [&] {
+    return absl::StrCat(NodeName(machine.id()), " offers to serve group ", group.value(),
+                        " without a usable state");
+  });
 }
 
 void ServingMonitor::LookAtTimestamps(const Machine& machine, GroupId group) {

@@ -39,6 +39,7 @@ class ServingMonitor {
   NodeSet SideOf(NodeId node) const;
   void LookAtBoot(const Machine& machine, GroupId group, const Soundness& sound);
   void LookAtQuorum(const Machine& machine, const Raft& raft, Seen& seen);
+  void LookAtDamage(const Machine& machine, const Raft& raft);
   void LookAtTimestamps(const Machine& machine, GroupId group);
   void LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen);
   void ExpectAlarm(const Machine& machine, const char* name);

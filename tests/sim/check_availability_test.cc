@@ -121,6 +121,19 @@ TEST(AvailabilityChecks, ALeaderWhoseLogHangsMustStepDown) {
   EXPECT_EQ(world.shared().verdicts.first().value_or(Violation()).id, "LIVE-14");
 }
 
+TEST(AvailabilityChecks, AConnectedReplicaMustCatchUp) {
+  const char* const cut = R"({"at":"7s","do":"isolate","node":3,"for":"8s"})";
+  const RunConfig config = ConfigOf(kShort, cut, R"("clients":3,"ops":{"put":1})");
+  World world(config, 1, RunSettings{});
+  const RunGuard guard(world.shared().marks);
+  StuckReplicaMonitor monitor(world.shared(), world.machines(), config.cluster.options);
+  world.RunUntil([&] {
+    if (world.shared().now() > Seconds(1).ns)
+      monitor.OnLook({{true, true, true}, {0b110, 0b101, 0b011}});
+  });
+  EXPECT_EQ(world.shared().verdicts.first().value_or(Violation()).id, "LIVE-15");
+}
+
 TEST(AvailabilityChecks, ASlowLeaderMustHandOver) {
   EXPECT_EQ(Finding(R"(["2s","7500ms"])",
                     R"({"at":"7s","do":"disk_slow","node":1,"factor":40,"for":"9s"})",
