@@ -5,6 +5,7 @@
 #include <array>
 #include <string>
 
+#include "engine/late/entry.h"
 #include "tests/cluster/cluster.h"
 
 namespace quorate::state_rebuild_test {
@@ -145,6 +146,24 @@ TEST_P(RebuildInMode, AnEarlierStateReplaysTheWritesToTheRowsThatALaterOneHasLos
 }
 
 // Each node has written every key while it was alone, so no two states have a row or a position in common.
+TEST_F(Rebuild, DeleteMarkersSurvive) {
+  Start(Compacting());
+  OutcomeOf(cluster_->Ask(kA, RequestKind::kLate, group_, EncodeLateEntry(SetFallback{{true}})));
+  for (const char* const key : {"1", "2", "3"})
+    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Delete{key})));
+  for (char key = 'a'; key <= 'z'; ++key) Write({key}, "second");
+  cluster_->Run(Seconds(5));
+  const auto markers = [this](NodeId node) -> auto& {
+    return cluster_->map(node).Raw(cluster_->host(node)->machine(group_)->space(), Table::kLate);
+  };
+  ASSERT_EQ(markers(kA).erase("a1"), 1U);
+  Damage(kA, "a");
+  Damage(kB, "m");
+  Damage(kC, "z");
+  ExpectRepaired();
+  for (const NodeId node : kNodes) EXPECT_EQ(markers(node).size(), 3U);
+}
+
 TEST_F(Rebuild, EventualStatesAreMergedWhicheverKeysTheyHaveLost) {
   for (const std::string lost : {"abc", "cab", "aab", "aba", "baa"}) {
     SCOPED_TRACE(lost);
@@ -247,7 +266,7 @@ TEST(StateBuilder, RefusesMalformedRangesAndPages) {
   };
   const auto bytes = [](std::initializer_list<char> list) { return Payload(std::string(list)); };
   EXPECT_TRUE(run(rebuild::ReadRows{bytes({2, 1, 'a', 0})}).ok);
-  EXPECT_FALSE(run(rebuild::ReadRows{bytes({11, 1, 'a', 0})}).ok);  // no such table
+  EXPECT_FALSE(run(rebuild::ReadRows{bytes({12, 1, 'a', 0})}).ok);  // no such table
   EXPECT_FALSE(
       run(rebuild::ReadRows{bytes({2, 1, 'b', 1, 1, 'a'})}).ok);  // it ends before it begins
   KvMeta meta;

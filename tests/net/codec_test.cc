@@ -255,7 +255,7 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4);
   ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6);
-  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 15);
+  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 16);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);
   // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not. A command's is
@@ -263,7 +263,7 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt(
       {g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3,
       {static_cast<int>(EntryKind::kSizedCommand), static_cast<int>(EntryKind::kRestartHistory),
-       static_cast<int>(EntryKind::kRetireOrigin)});
+       static_cast<int>(EntryKind::kRetireOrigin), static_cast<int>(EntryKind::kLate)});
 }
 
 TEST(Codec, CountThatTheBytesLeftCannotHoldIsRefused) {

@@ -43,7 +43,7 @@ TEST(RaftCodec, AnUnknownKindIsRefused) {
     const std::string bytes = {'\x01', static_cast<char>(kind), '\x00'};
     Decoder in(bytes);
     DecodeEntry(in);
-    EXPECT_EQ(in.ok(), kind >= 1 && kind <= 15) << kind;
+    EXPECT_EQ(in.ok(), kind >= 1 && kind <= 16) << kind;
   }
 }
 
