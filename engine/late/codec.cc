@@ -83,7 +83,11 @@ struct LateDecoder {
     in.Fail();
     return T();
   }
-  void Read(Payload& payload) { payload = Payload(std::string(in.Bytes())); }
+  void Read(Payload& payload) {
+    // `AfterSpace` computes no digest until one is needed.
+    const std::string_view bytes = in.Bytes();
+    if (!bytes.empty()) payload = Payload::AfterSpace(std::string(bytes), 0);
+  }
   void Read(LateStatus& status) { status = UpTo(LateStatus::kNotOpen); }
   template <class T>
   void Read(T& x) {

@@ -23,10 +23,6 @@ inline Version FallbackBase(std::uint32_t era, Index applied) {
 
 // Consecutive entries of one origin's log, including its promises. If the cursor is at `follows`, they are decided, and it moves to `end`.
 struct LateWrites {
-  // A proposer adds no entry once it has reached one of these, so that applying them is quick.
-  static constexpr std::size_t kMaxWrites = 512;
-  static constexpr std::size_t kMaxBytes = std::size_t{256} << 10;
-
   std::uint32_t era = 0;
   OriginId origin;
   NodeId branch =
