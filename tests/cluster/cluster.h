@@ -180,6 +180,7 @@ class Cluster {
       REQUIRE(machine.ok());
       group.applied = machine->applied();
       group.mode = machine->mode();
+      group.late = machine->meta().late;
       group.rows = machine->row_digest();
       group.next_expiry_ms = machine->next_expiry_ms();
       recovered.expired_before_ms =

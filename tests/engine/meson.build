@@ -11,6 +11,7 @@ engine_tests = [
   'digest_step_test',
   'eventual_test',
   'expiry_test',
+  'fallback_test',
   'forwarding_step_test',
   'forwarding_test',
   'host_gate_test',

@@ -1,0 +1,380 @@
+// Fallback through the service of node 3, in a cluster that the test steps.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/health/route.h"
+#include "engine/service/service.h"
+#include "tests/cluster/cluster.h"
+
+namespace quorate::service {
+namespace {
+
+class FallbackService : public ::testing::Test {
+ protected:
+  static constexpr NodeId kPeer{1};
+  static constexpr NodeId kSelf{3};
+  static constexpr GroupId kGroup = kDefaultNamespace;
+
+  explicit FallbackService(const Options& options = Cluster::TestOptions()) : cluster_(3, options) {
+    cluster_.Run(Seconds(2));
+    cluster_.Feed(cluster_.LeaderOf(), TransferLeadership{kGroup, kPeer});
+    cluster_.Run(Milliseconds(100));
+    Connect(kSelf);
+  }
+
+  void Connect(NodeId node) {
+    node_ = node;
+    sent_.clear();
+    service_ = std::make_unique<Service>(cluster_.options(), Limits());
+    service_->Attach(*cluster_.host(node));
+    client_ = service_->Open();
+  }
+  void Restart() {
+    cluster_.Restart(kSelf);
+    Connect(kSelf);
+    cluster_.Run(Seconds(1));
+  }
+  void Turn() {
+    for (const ClientRequest& request : service_->TakeRequests(cluster_.now()))
+      sent_[cluster_.Ask(node_, request)] = request.id;
+    cluster_.Settle();
+    std::erase_if(sent_, [&](const auto& one) {
+      const Cluster::Answer* const answer = cluster_.AnswerTo(one.first);
+      if (answer != nullptr) service_->Answer(one.second, answer->outcome);
+      return answer != nullptr;
+    });
+    service_->Advance(cluster_.now());
+    service_->TakeReady();
+  }
+  Result Await(ConnectionId client) {
+    for (int turn = 0; turn < 1000; ++turn) {
+      Turn();
+      if (std::optional<Result> result = service_->TakeResult(client)) return *std::move(result);
+      if (!service_->HasWork()) cluster_.Pass(Milliseconds(10));
+    }
+    ADD_FAILURE() << "no result";
+    return {};
+  }
+  Result Call(Request request) {
+    service_->Submit(client_, std::move(request));
+    return Await(client_);
+  }
+  Result Do(std::initializer_list<TxnOp> ops) { return Call(Execute{ops}); }
+  static std::string Shown(const Result& result) {
+    if (!result.is_done()) return NameOf(result.outcome.refusal);
+    const OpResult& op = std::get<TxnResult>(result.body).results.front();
+    return op.status == OpStatus::kOk ? op.value.value_or("ok") : "nil";
+  }
+  std::string Set(std::string_view key, std::string_view value, Ttl ttl = {}) {
+    return Shown(Do({PutOp{key, value, ttl}}));
+  }
+  std::string Value(std::string_view key) { return Shown(Do({GetOp{key}})); }
+  void SetAtMajority(const std::string& key, const std::string& value) {
+    const RequestId request = cluster_.AskPut(kPeer, key, value);
+    cluster_.Run(Milliseconds(100));
+    ASSERT_EQ(cluster_.AnswerTo(request)->outcome.kind, OutcomeKind::kDone);
+  }
+
+  void Allow(Duration after = {}) {
+    ASSERT_EQ(std::get<LateReply>(Call(ChangeFallback{kGroup, true, after}).body).status,
+              LateStatus::kDone);
+    cluster_.Run(Milliseconds(200));
+  }
+  FallbackObstacle Start() { return std::get<FallbackObstacle>(Call(StartFallback{kGroup}).body); }
+  void Isolate() {
+    cluster_.Isolate(kSelf);
+    cluster_.Run(Seconds(1));
+  }
+  void Enter() {
+    Allow();
+    Isolate();
+    ASSERT_EQ(Start(), FallbackObstacle::kNone);
+  }
+  void Heal() {
+    cluster_.Heal();
+    cluster_.Run(Seconds(1));
+  }
+  // The node follows its leader again, but its late writes do not arrive.
+  void HealWithoutDrain() {
+    cluster_.Heal();
+    for (int i = 0; i < 100; ++i) {
+      cluster_.Pass(Milliseconds(10));
+      while (!cluster_.packets().empty()) {
+        if (std::holds_alternative<Forward>(cluster_.packets().front().message.message)) {
+          cluster_.Drop(0);
+        } else {
+          cluster_.Deliver(0);
+        }
+        while (cluster_.Sync(kSelf) || cluster_.Work(kSelf) || cluster_.Work(kPeer)) {
+        }
+      }
+    }
+  }
+  const Replica& replica() { return cluster_.host(kSelf)->replica(); }
+  FallbackPhase phase() { return replica().fallback().StatusOf(kGroup).phase; }
+  const LateState& late() { return cluster_.raft(kPeer).late(); }
+
+  Cluster cluster_;
+  NodeId node_;
+  std::unique_ptr<Service> service_;
+  ConnectionId client_;
+  std::map<RequestId, RequestId> sent_;
+};
+
+TEST_F(FallbackService, StartsOnlyIfAllowedAndWithoutALeader) {
+  EXPECT_EQ(Start(), FallbackObstacle::kNotAllowed);
+  Allow();
+  EXPECT_EQ(Start(), FallbackObstacle::kHasLeader);
+  Isolate();
+  EXPECT_EQ(std::get<FallbackObstacle>(Call(StartFallback{kGroup, true}).body),
+            FallbackObstacle::kNone);
+  EXPECT_EQ(Do({PutOp{"k", "v"}}).outcome.refusal, Refusal::kNoLeader);
+  EXPECT_EQ(Start(), FallbackObstacle::kNone);
+  EXPECT_TRUE(Do({PutOp{"k", "v"}}).outcome.by_fallback);
+  Heal();
+  const Result read = Do({GetOp{"k"}});
+  EXPECT_EQ(Shown(read), "v");
+  EXPECT_FALSE(read.outcome.by_fallback);
+  Isolate();
+  EXPECT_EQ(phase(), FallbackPhase::kOff);
+}
+
+TEST_F(FallbackService, TheTimerMakesTheNodeReadyButNotTheSentinelTarget) {
+  Allow(Seconds(2));
+  Isolate();
+  const HealthMonitor& health = cluster_.host(kSelf)->health();
+  EXPECT_STREQ(health.WhyNotReady(replica(), kGroup, cluster_.now().mono), "no leader");
+  cluster_.Run(Seconds(2));
+  for (const GroupId group : {kGroup, kSystemGroup})
+    EXPECT_STREQ(health.WhyNotReady(replica(), group, cluster_.now().mono), nullptr);
+  EXPECT_EQ(RouteOf(replica(), health, kGroup, cluster_.now().mono), (Route{{}, false, true}));
+  Start();
+  EXPECT_EQ(RouteOf(replica(), health, kGroup, cluster_.now().mono), (Route{kSelf, false, true}));
+}
+
+TEST_F(FallbackService, AnElectionDoesNotStartTheShortestTimer) {
+  Allow(Milliseconds(1));
+  cluster_.Crash(kPeer);
+  for (int i = 0; i < 100; ++i) {
+    cluster_.Run(Milliseconds(10));
+    ASSERT_EQ(phase(), FallbackPhase::kOff);
+  }
+}
+
+TEST_F(FallbackService, APipelineKeepsItsOrderBesideAPinnedConnection) {
+  Set("old", "0");
+  Enter();
+  const ConnectionId pinned = service_->Open();
+  service_->SetScope(pinned, {kGroup, Mode::kStrong});
+  const std::vector<std::pair<OwnedTxn, std::string>> pipeline = {
+      {{PutOp{"a", "1"}, PutOp{"b", "1"}}, "ok"},
+      {{DeleteOp{"b"}}, "ok"},
+      {{DeleteOp{"b"}}, "nil"},
+      {{GetOp{"a"}}, "1"},
+      {{PutOp{"a", "2"}}, "ok"},
+      {{IncrementOp{"a", 1}}, "needs-quorum"},
+      {{GetOp{"a"}}, "2"},
+      {{GetOp{"old"}}, "0"},
+      {{DeleteOp{"old"}}, "ok"},
+      {{GetOp{"old"}}, "nil"},
+      {{DeleteOp{"never"}}, "nil"}};
+  for (const auto& [txn, shown] : pipeline) {
+    service_->Submit(client_, Execute{txn});
+    service_->Submit(pinned, Execute{txn});
+  }
+  for (const auto& [txn, shown] : pipeline) {
+    EXPECT_EQ(Shown(Await(client_)), shown) << Render(*txn);
+    EXPECT_EQ(Await(pinned).outcome.refusal, Refusal::kNoLeader) << Render(*txn);
+  }
+  Heal();
+  EXPECT_EQ(Value("a"), "2");
+  EXPECT_EQ(Value("old"), "nil");
+  EXPECT_EQ(late().listed, 0U);
+}
+
+TEST_F(FallbackService, RefusesAllElseAtOnce) {
+  Enter();
+  const PutOp put{"k", "v"};
+  const GetOp get{"k"};
+  const std::vector<Request> refused = {
+      Execute{{GuardOp{{"k"}}, put}},
+      Execute{OwnedTxn(Txn{{{"k"}}, {put}, {}})},
+      Execute{{get, put}},
+      Execute{{get, DeleteOp{"k"}}},
+      Execute{{PutOp{"k", "v", {Ttl::Kind::kKeep}}}},
+      Execute{{ExpireOp{"k", {Ttl::Kind::kRelative, 9}}}},
+      Execute{{IncrementOp{"k", 1}}},
+      Execute{{AppendOp{"k", "v"}}},
+      Execute{{LeasedPutOp{"k", "v", 1}}},
+      Execute{{RangeOp{}}},
+      Execute{{CountOp{}}},
+      Execute{{DeleteRangeOp{}}},
+      Execute{{get}, Consistency::kLinearizable},
+      Execute{{get}, Consistency::kQuorum},
+      Execute{.txn = {get}, .max_lag = Seconds(60)},
+      Execute{.txn = {put}, .copies = kQuorumOfCopies},
+      Execute{.txn = {put}, .request_id = WriteId{SessionId(1), SessionSeq(1)}},
+      Watch{{"k"}}};
+  const MonoTime start = cluster_.now().mono;
+  for (const Request& request : refused)
+    EXPECT_EQ(Shown(Call(request)), "needs-quorum") << &request - refused.data();
+  EXPECT_EQ(Call(Execute{.txn = {put}, .uses_watches = true}).failure, Failure::kWatchFailed);
+  EXPECT_EQ(cluster_.now().mono, start);
+  const RequestId direct = cluster_.Ask(kSelf, RequestKind::kFallbackWrite, kGroup,
+                                        BatchOf({}, Txn{{{"k"}}, {put}, {}}));
+  EXPECT_EQ(cluster_.AnswerTo(direct)->outcome.refusal, Refusal::kMalformed);
+  EXPECT_EQ(replica().fallback().bytes(), 0U);
+}
+
+TEST_F(FallbackService, AForwardedWriteStaysInDoubt) {
+  Allow(Milliseconds(1));
+  Set("k", "1");
+  cluster_.Run(Milliseconds(100));
+  cluster_.Isolate(kSelf);
+  EXPECT_EQ(Do({PutOp{"k", "2"}}).outcome.kind, OutcomeKind::kUnknown);
+  cluster_.Run(Milliseconds(100));
+  EXPECT_EQ(Value("k"), "1");
+}
+
+TEST_F(FallbackService, NoReplyShowsAWriteBeforeItsSync) {
+  Enter();
+  cluster_.HoldDisk(kSelf);
+  const ConnectionId reader = service_->Open();
+  service_->Submit(client_, Execute{{PutOp{"k", "v"}}});
+  Turn();
+  service_->Submit(reader, Execute{{GetOp{"k"}}});
+  Turn();
+  EXPECT_FALSE(service_->connection(client_).has_result());
+  EXPECT_FALSE(service_->connection(reader).has_result());
+  cluster_.ReleaseDisk(kSelf);
+  EXPECT_EQ(Shown(Await(client_)), "ok");
+  EXPECT_EQ(Shown(Await(reader)), "v");
+}
+
+TEST_F(FallbackService, KeysExpireWithoutALeader) {
+  Set("stored", "v", {Ttl::Kind::kRelative, 2000});
+  Enter();
+  Set("own", "v", {Ttl::Kind::kRelative, 500});
+  EXPECT_EQ(Value("stored") + Value("own"), "vv");
+  cluster_.Run(Seconds(1));
+  EXPECT_EQ(Value("stored") + Value("own"), "nilnil");
+}
+
+TEST_F(FallbackService, SurvivesRestartsWithoutAQuorum) {
+  Allow();
+  Set("strong", "s");
+  cluster_.Run(Milliseconds(200));
+  cluster_.Isolate(kSelf);
+  Restart();
+  EXPECT_EQ(Start(), FallbackObstacle::kNone);
+  EXPECT_EQ(Value("strong"), "s");
+  for (int i = 0; i < 300; ++i) Set("k", std::to_string(i));
+  const std::size_t bytes = replica().fallback().bytes();
+  Restart();
+  EXPECT_EQ(replica().fallback().bytes(), bytes);
+  EXPECT_EQ(Value("k"), "299");
+  EXPECT_TRUE(Do({PutOp{"strong", "late", {Ttl::Kind::kRelative, 60'000}}}).outcome.unverified);
+  Heal();
+  EXPECT_EQ(Value("strong"), "late");
+  EXPECT_EQ(late().applied, 301U);
+}
+
+TEST_F(FallbackService, AKeyKeepsItsBaseWhileTheOverlayHidesANewLock) {
+  Enter();
+  Set("lock", "mine");
+  SetAtMajority("lock", "theirs");
+  SetAtMajority("other", "theirs");
+  HealWithoutDrain();
+  Isolate();
+  EXPECT_EQ(Value("lock") + Value("other"), "minetheirs");
+  Do({PutOp{"lock", "again"}, PutOp{"other", "again"}});
+  Heal();
+  EXPECT_EQ(Value("lock") + Value("other"), "theirsagain");
+  EXPECT_EQ(late().listed, 2U);
+}
+
+TEST_F(FallbackService, EveryUnpinnedConnectionWaitsForTheDrain) {
+  Enter();
+  Set("k", "1");
+  HealWithoutDrain();
+  ASSERT_EQ(phase(), FallbackPhase::kDraining);
+  client_ = service_->Open();
+  Do({IncrementOp{"k", 1}});
+  EXPECT_EQ(Value("k"), "2");
+}
+
+TEST_F(FallbackService, ATokenWaitsForItsWriteOnOtherNodes) {
+  Enter();
+  Token token;
+  ASSERT_TRUE(Decode(TokenOf(Do({PutOp{"k", "v"}}).outcome).bytes(), token));
+  const Execute read{.txn = {GetOp{"k"}}, .at_least = token};
+  EXPECT_EQ(Shown(Call(read)), "v");
+  EXPECT_EQ(std::get<Replicas>(Call(AwaitReplicas{1, Milliseconds(50)}).body).count, 0U);
+  token.seen.Raise(kLogOrigin, OriginSeq(1000));
+  EXPECT_EQ(Call(Execute{.txn = {GetOp{"k"}}, .at_least = token}).outcome.refusal,
+            Refusal::kBehind);
+  Connect(kPeer);
+  EXPECT_EQ(Shown(Call(read)), "late-pending");
+  cluster_.Heal();
+  EXPECT_EQ(Shown(Call(read)), "v");
+}
+
+TEST_F(FallbackService, AFullOverlayRefusesWritesUntilItDrains) {
+  cluster_.options().max_fallback_bytes = 2000;
+  Restart();
+  Enter();
+  const std::string large(1000, 'x');
+  EXPECT_EQ(Set("k", large), "ok");
+  EXPECT_EQ(Set("k", large + "y"), "fallback-full");
+  EXPECT_EQ(Value("k"), large);
+  Heal();
+  EXPECT_EQ(replica().fallback().bytes(), 0U);
+}
+
+TEST_F(FallbackService, AFullDiskAcceptsOnlyTheDeletesOfABatch) {
+  Set("k", "v");
+  Enter();
+  cluster_.Feed(kSelf, DiskSpace{Space::kTight});
+  service_->Submit(client_, Execute{{PutOp{"new", "v"}}});
+  service_->Submit(client_, Execute{{DeleteOp{"k"}}});
+  EXPECT_EQ(Await(client_).outcome.refusal, Refusal::kNoSpace);
+  EXPECT_EQ(Shown(Await(client_)), "ok");
+}
+
+TEST_F(FallbackService, ADenialEndsItButKeepsItsWrites) {
+  Enter();
+  Set("k", "v");
+  Connect(kPeer);
+  ASSERT_EQ(std::get<LateReply>(Call(ChangeFallback{kGroup}).body).status, LateStatus::kDone);
+  Connect(kSelf);
+  HealWithoutDrain();
+  Isolate();
+  EXPECT_EQ(Start(), FallbackObstacle::kNotAllowed);
+  EXPECT_EQ(Do({GetOp{"k"}}).outcome.refusal, Refusal::kNoLeader);
+  Heal();
+  EXPECT_EQ(Value("k"), "v");
+}
+
+class FallbackAtVersion5 : public FallbackService {
+ protected:
+  FallbackAtVersion5() : FallbackService(OldOptions()) {}
+  static Options OldOptions() {
+    Options options = Cluster::TestOptions();
+    options.max_cluster_version = kClusterVersion5;
+    return options;
+  }
+};
+
+TEST_F(FallbackAtVersion5, EveryNewRequestNamesTheVersion) {
+  for (const Request& request : std::vector<Request>{
+           ChangeFallback{kGroup, true}, StartFallback{kGroup}, ClearLateWrites{kGroup},
+           SwitchNamespace{kGroup, Mode::kStrong, {}, {kPeer}}})
+    EXPECT_EQ(Call(request).failure, Failure::kNeedsVersion6);
+}
+
+}  // namespace
+}  // namespace quorate::service
