@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/scenario/aim_fallback.h"
 #include "sim/scenario/aim_handicaps.h"
 
 namespace quorate::sim {
@@ -410,6 +411,7 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"to_strong", 5, kAny, StartSwitchToStrong},
       {"collection", 2, kAny, StartCollection},
       {"fork_repair", 8, kFirst, StartForkRepair},
+      {"fallback", 4, kOnce, StartFallbackOutage},
       {"rebuild", 4, kOnce, StartRebuild},
       {"log_repair", 3, kAny, StartLogRepair},
       {"upgrade", 3, kFirst, StartUpgrade},

@@ -115,6 +115,13 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"fork_repair.branch_adopted", 1, "fork.branch_adopted"},
       {"fork_repair.state_replaced", 1, IsInInstallPhase<InstallPhase::kFlushing>},
 
+      {"fallback.entered", 1, "fallback.entered"},
+      {"fallback.written", 4, "fallback.written"},
+      {"fallback.overlay_rebuilt", 1, "fallback.overlay_rebuilt"},
+      {"fallback.left", 1, "fallback.left"},
+      {"fallback.writes_proposed", 2, Proposing<EntryKind::kLate>()},
+      {"fallback.drained", 1, "fallback.drained"},
+
       {"rebuild.state_discarded", 3,
        Entering([](const Raft& it) { return it.state_fault() == StateFault::kLost; })},
       {"rebuild.survey", 3, Sending<RowsRequest>([](auto& it) { return it.range.empty(); })},
