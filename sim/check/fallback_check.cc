@@ -78,6 +78,14 @@ void FallbackCheck::OnCrash(NodeId node, PersistSeq surviving) {
   }
 }
 
+void FallbackCheck::OnRestored(EraId era, OriginAt last) {
+  for (Log& log : logs_) {
+    if (log.era != era || log.origin != last.origin) continue;
+    for (; log.entries.size() > last.seq.value(); log.entries.pop_back())
+      log.forgotten.push_back(log.entries.back());
+  }
+}
+
 std::pair<FallbackCheck::Log*, OriginSeq> FallbackCheck::NamedBy(NodeId node, GroupId group,
                                                                  const Outcome& outcome) {
   Token token;
@@ -123,6 +131,7 @@ void FallbackCheck::OnReply(NodeId node, GroupId group, RequestKind kind, const 
   if (log == nullptr || !writes) return;
   Logged& logged = log->entries[seq.value() - 1];
   logged.acknowledged_at = std::max<std::uint64_t>(verdicts_.event(), 1);
+  if (!log->forgotten.empty()) return;
   for (const auto& one : logged.writes) {
     const Write* const before =
         InOverlay(log, OriginSeq(seq.value() - 1), one.first, outcome.serial, model);
@@ -163,6 +172,7 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   const Index applied = result.outcome.serial;
   if (applied < model.horizon() || applied > model.applied()) return;
   const auto [log, seq] = NamedBy(submitted.node, submitted.group, result.outcome);
+  if (log != nullptr && !log->forgotten.empty()) return;
   const Txn txn = DecodedTxn(submitted.request.txn);
   const ModelRows rows = model.RowsFor(txn, applied);
   for (const ReplyRow& row : RowsSeenBy(txn, std::get<TxnResult>(result.body))) {
@@ -189,9 +199,11 @@ std::size_t FallbackCheck::EntriesThatPut(GroupId group, const std::string& key,
   std::size_t count = 0;
   for (const Log& log : logs_) {
     if (log.era.group != group) continue;
-    for (const Logged& logged : log.entries) {
-      const auto write = logged.writes.find(key);
-      if (write != logged.writes.end() && write->second.write.value == value) ++count;
+    for (const std::vector<Logged>* entries : {&log.entries, &log.forgotten}) {
+      for (const Logged& logged : *entries) {
+        const auto write = logged.writes.find(key);
+        if (write != logged.writes.end() && write->second.write.value == value) ++count;
+      }
     }
   }
   return count;

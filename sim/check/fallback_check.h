@@ -31,6 +31,8 @@ class FallbackCheck {
     OriginId origin;
     NodeId node;
     std::vector<Logged> entries = {};
+    // By an old copy of the disk. A sequence number then names several entries, so a cursor does not tell what the overlay holds.
+    std::vector<Logged> forgotten = {};
   };
 
   explicit FallbackCheck(Verdicts& verdicts) : verdicts_(verdicts) {}
@@ -40,6 +42,8 @@ class FallbackCheck {
   void OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& append);
   void OnDurable(NodeId node, PersistSeq upto);
   void OnCrash(NodeId node, PersistSeq surviving);
+  // The log now ends with this entry.
+  void OnRestored(EraId era, OriginAt last);
   // The engine has served a batch by fallback.
   void OnReply(NodeId node, GroupId group, RequestKind kind, const Outcome& outcome,
                const ReferenceModel& model);

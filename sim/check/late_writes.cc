@@ -21,6 +21,12 @@ bool HasSameWrites(const Payload& a, const Payload& b) {
          std::ranges::equal(first, second, {}, KeyWriteOf, KeyWriteOf);
 }
 
+bool IsRestoredLog(const FallbackCheck& fallback, EraId era, OriginId origin) {
+  return std::ranges::any_of(fallback.logs(), [&](const FallbackCheck::Log& log) {
+    return log.era == era && log.origin == origin && !log.forgotten.empty();
+  });
+}
+
 std::string RenderLate(const LateModel::Summary& summary) {
   std::string text =
       absl::StrCat(summary.applied, " applied, ", summary.listed, " listed, fallback ",
@@ -70,6 +76,7 @@ void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
           .second;
   const Branches* const branches = eras_.BranchesOf(era);
   if ((branches != nullptr && !branches->empty()) || !damaged_.empty()) return;
+  if (IsRestoredLog(fallback_, era, event.dot.origin)) return;
   const Index before(event.index.value() - 1);
   expect(
       is_new && event.dot.seq > group.model->late().CursorAt(event.era, event.dot.origin, before),
@@ -78,8 +85,9 @@ void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
 
 bool LateWriteCheck::WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const {
   for (const FallbackCheck::Log& log : fallback_.logs()) {
-    if (log.era != era || log.origin != dot.origin || dot.seq.value() > log.entries.size())
-      continue;
+    if (log.era != era || log.origin != dot.origin) continue;
+    if (std::ranges::count(log.forgotten, entry, &FallbackCheck::Logged::entry) > 0) return true;
+    if (dot.seq.value() > log.entries.size()) continue;
     const FallbackCheck::Logged& logged = log.entries[dot.seq.value() - 1];
     return logged.entry == entry && logged.unsynced == PersistSeq();
   }
@@ -192,8 +200,10 @@ std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group)
   }
   for (const FallbackCheck::Log& log : fallback_.logs()) {
     if (log.node == node && log.era.group == group && model.now().Allows(log.era.era) &&
-        model.CursorAt(log.era.era, log.origin, known->model->applied()).value() <
-            log.entries.size())
+        (model.CursorAt(log.era.era, log.origin, known->model->applied()).value() <
+             log.entries.size() ||
+         (!log.entries.empty() && !damaged_.contains(node) &&
+          !known->decided.contains({log.era.era, log.origin, log.entries.back().entry.stamp}))))
       return absl::StrCat("group ", group.value(), ": n", node.value(),
                           " has not drained its fallback writes");
   }
@@ -255,7 +265,7 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
   const VersionVector owed = eras_.BeforeForks({submitted.group, seen.era}, seen.seen);
   for (const OriginAt& dot : owed.origins()) {
     const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
-      return log.origin == dot.origin && IsGone(log.node);
+      return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
     });
     if (dot.origin == OriginId() || is_gone || !model.At(outcome.serial).IsOpen(seen.era)) continue;
     expect(model.CursorAt(seen.era, dot.origin, outcome.serial) >= dot.seq ||

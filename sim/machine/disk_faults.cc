@@ -103,11 +103,14 @@ void DiskFaults::RestoreImage(Loss loss) {
   if (!image_ || !HasLostOnly(Loss::kNothing) || Is(Hurt::kDamaged)) return;
   DiskImage disk{disk_.log.rows(), disk_.map.rows()};
   const std::vector<RestoredEra> eras = RestoreOrigins(shared_, identity_, *image_, disk);
-  if (loss == Loss::kOrigins && eras.empty()) return;
+  const bool has_old_fallback =
+      loss == Loss::kOrigins && RestoreFallbackLogs(shared_, identity_, *image_, disk);
+  if (has_old_fallback) Mark(shared_, "fallback.log_restored");
+  if (loss == Loss::kOrigins && eras.empty() && !has_old_fallback) return;
   if (loss == Loss::kImage) shared_.injected.Add("process.old_image");
   const bool forgets_raft = loss == Loss::kImage && disk.log != image_->log;
   if (forgets_raft) disk = *image_;
-  if (forgets_raft || !eras.empty()) {
+  if (forgets_raft || !eras.empty() || has_old_fallback) {
     disk_.ReplaceLog(std::move(disk.log));
     disk_.map.Replace(std::move(disk.map));
   }

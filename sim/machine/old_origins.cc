@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include "sim/check/copies.h"
+#include "sim/check/late_writes.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -52,6 +53,35 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
     }
   }
   return restored;
+}
+
+bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const DiskImage& old,
+                         DiskImage& disk) {
+  if (shared.has_repairable_damage || !shared.damage.empty() || shared.promise_broken) return false;
+  const std::uint32_t seed = SeedOf(identity);
+  bool has_restored = false;
+  for (const GroupId group : shared.members.groups()) {
+    if (group == kSystemGroup) continue;
+    std::optional<DiskCopy> then = ReadCopy(identity.node, {old.log, old.map, seed}, group);
+    const std::optional<DiskCopy> now = ReadCopy(identity.node, {disk.log, disk.map, seed}, group);
+    if (!then || !now || now->origins.origins.size() != 1) continue;
+    const OriginRow& own = now->origins.origins.front();
+    const std::vector<OriginRow>& kept = then->origins.origins;
+    const auto is_prefix = [&](const OriginRow& row) {
+      return row.era == own.era && row.origin == own.origin && row.last.seq < own.last.seq;
+    };
+    if (!shared.invariants.eras().HasFallback({group, own.era}) ||
+        !std::ranges::all_of(kept, is_prefix))
+      continue;
+    then->origins.acted = now->origins.acted;
+    const std::string key = GroupKey(LogTag::kOrigins, group);
+    disk.log[key] = Seal(key, EncodeOrigins(then->origins), seed);
+    CopyRows(old.log, disk.log, GroupKey(LogTag::kOriginEntry, group));
+    shared.invariants.late_writes().fallback().OnRestored(
+        {group, own.era}, {own.origin, kept.empty() ? OriginSeq() : kept.front().last.seq});
+    has_restored = true;
+  }
+  return has_restored;
 }
 
 }  // namespace quorate::sim

@@ -24,5 +24,8 @@ struct RestoredEra {
 // Takes each namespace in `disk` back to `old` for which ADR 20 promises a repair.
 std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity,
                                         const DiskImage& old, DiskImage& disk);
+// The same for fallback logs, under the current states. Tells the checker, and returns whether any log has lost entries.
+bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const DiskImage& old,
+                         DiskImage& disk);
 
 }  // namespace quorate::sim

@@ -1,6 +1,6 @@
 #include "sim/scenario/aim_fallback.h"
 
-#include <vector>
+#include <string>
 
 namespace quorate::sim {
 namespace {
@@ -25,6 +25,10 @@ void SetFallbackWorkload(AimedRunDraft& run) {
   run.settings.SetBetween("workload.keys", "3", "20");
   run.settings.SetBetween("workload.ops.put", "40", "100");
   run.settings.SetBetween("workload.ops.clear_late_writes", "1", "2", "0.8");
+  // A history rules fallback out.
+  for (const char* op : {"configure_history", "history_write", "history_read", "history_if",
+                         "history_erase", "compact", "grant_lease", "renew_lease", "revoke_lease"})
+    run.settings.Set(std::string("workload.connections.ops.") + op, "0");
   if (run.dice.OneIn(8))
     run.settings.SetBetween("cluster.options.max_fallback_bytes", "600B", "4KiB");
 }
@@ -64,7 +68,7 @@ std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   SetFallbackWorkload(run);
   if (run.mode != Mode::kStrong) run.Switch(Mode::kStrong);
   run.now_ns += run.timeout_ns;
-  const bool forks = run.scenario.aim.plan.empty() && run.dice.OneIn(6);
+  const bool forks = run.scenario.aim.plan.empty() && run.dice.OneIn(4);
   OperationAction allow = OperatorRequest(run, ScheduledOp::kAllowFallback, run.subject);
   if (forks || !run.dice.OneIn(3)) allow.after_ns = run.dice.LogBetween(1, 300) * 1'000'000;
   run.Do(allow);
@@ -84,7 +88,7 @@ std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   AimedRunDraft again = DraftAfter(run, for_ns + run.Timeouts(0, 2));
   LoseQuorum(again, run.Timeouts(4));
   if (forks) {
-    DraftAfter(run, run.Timeouts(0, 3)).Do(ImageAction{run.subject});
+    DraftAfter(run, run.Timeouts(1, 4)).Do(ImageAction{run.subject});
     again.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
   }
   return again.now_ns - run.now_ns + run.Timeouts(6);

@@ -125,6 +125,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"fallback.drained", "a node applied the verdict of its last fallback write"},
       {"fallback.entered", "a node without a leader entered fallback"},
       {"fallback.left", "a node left fallback"},
+      {"fallback.log_restored", "a node returned with an old copy of its fallback log"},
       {"fallback.overlay_rebuilt", "a node read its undecided fallback writes back from its log"},
       {"fallback.waited_for_drain", "a request waited until fallback writes were decided"},
       {"fallback.written", "a node accepted a write in fallback"},
