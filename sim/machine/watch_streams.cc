@@ -211,9 +211,9 @@ void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
       raft->state_fault() != StateFault::kNone || machine->applied().index == Index())
     return;
   if (shared_.unreadable_states.contains({node_, stream.group})) return;
-  // The disk may still be reading old changes.
+  // The disk may still be reading old changes, for which the lagging watches of all namespaces wait.
   const auto* const loader = dynamic_cast<const CacheLoader*>(host_->loader());
-  if (machine->history() != nullptr && loader != nullptr && !loader->is_idle()) return;
+  if (loader != nullptr && !loader->is_idle()) return;
   // A new watch waits for a leader, which the service notices within an election timeout.
   const EntryId applied = machine->applied();
   const bool is_current =
