@@ -100,10 +100,19 @@ void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void
 }
 
 std::map<GroupId, std::string> DataLoss::Excuses() const {
-  if (excuses_.empty()) return {};
-  const std::map<GroupId, std::string> losses = FindLosses();
   const Disks disks = ReadDisks();
   std::map<GroupId, std::string> excuses;
+  // A restored node forks only with its first write, which may follow the damage.
+  if (std::ranges::any_of(disks, [](auto& one) { return !one.second.rows.bad_log_keys.empty(); })) {
+    for (const GroupId group : members_.groups()) {
+      if (const auto lost =
+              FindLossInNewerBranch(CopiesOf(disks, group), invariants_.eras(), group))
+        excuses[group] = kLimitMergedWrite.Excuse("no usable copy is left of " + *lost);
+    }
+  }
+  if (excuses_.empty()) return excuses;
+  const std::map<GroupId, std::string> losses = FindLosses();
+
   for (const auto& [group, excuse] : excuses_) {
     if (excuse.empty() || !losses.contains(group)) continue;
     const std::optional<ProductLimit> limit = LimitOfLoss(disks, group);
