@@ -26,6 +26,17 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
   return Payload(EncodeWrites(writes));
 }
 
+// A maker that is declared lost cannot yield first, so a voter with its newer branch does.
+bool ReplacesLostMaker(const Logs& logs, const EraSlot& slot, const OriginTip& tip) {
+  const Catalogue& catalogue = logs.context().catalogue;
+  const Era& era = slot.era;
+  if (era.IsAdopted(tip.origin) || !Contains(slot.voters, logs.context().self())) return false;
+  const auto maker = catalogue.origins().find(tip.origin);
+  if (maker == catalogue.origins().end() || !catalogue.IsLost(maker->second.node)) return false;
+  const OriginPlace& own = era.logs().at(tip.origin).last();
+  return own.stamp > tip.last.stamp && era.BranchAdoptedByPeer(tip.origin) != own;
+}
+
 }  // namespace
 
 void ForkRepair::OnFork(MonoTime now) {
@@ -107,7 +118,8 @@ void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
   for (const auto& [key, fork] : slot.era.forks().table()) {
     const auto [peer, origin] = key;
     if (!fork.peers_tip || fork.is_beyond_repair ||
-        !Yields(logs, slot.era, peer, *fork.peers_tip) ||
+        !(Yields(logs, slot.era, peer, *fork.peers_tip) ||
+          ReplacesLostMaker(logs, slot, *fork.peers_tip)) ||
         logs.step().peers.SessionOf(peer) == LinkSession())
       continue;
     job_ = Job{.log = {slot.group, slot.era.era(), origin},

@@ -16,6 +16,7 @@ Bounds
   COMPACTION    of the old branch; 0: none, 1: what all members report, 2: also what a member lacks, as after a release
   LATER_WRITE   1: the maker also writes under its new origin
   CLOCK_BEHIND  1: the new branch has earlier timestamps than the old one
+  LOSS          1: the maker's disk may be lost, and is then declared so, while both peers have a state
   Crashes and reconnects are unlimited.
 
 Abstractions
@@ -30,7 +31,7 @@ Abstractions
 
 mtype = { NO_REPUBLISH, ADOPTS_BEFORE_REPUBLISH, FRESH_TIMESTAMPS, EVERY_NODE_YIELDS, ONLY_MAKER_YIELDS, TIPS_ONLY_COUNT,
           SENDER_NOT_TOLD, SKIPS_OVER_BRANCH, KEEPS_ROWS, ANY_SNAPSHOT, ANY_SNAPSHOT_AFTER_SKIP, KEEPS_HELD_SNAPSHOT,
-          YIELDS_ONLY_TO_ADOPTERS };
+          YIELDS_ONLY_TO_ADOPTERS, WAITS_FOR_LOST_MAKER };
 hidden byte writes_kept, rows_match, order_kept, converges;
 
 typedef Store {
@@ -55,6 +56,7 @@ typedef Node {
 }
 Node node[NODES];
 bool lost_own_entries, retired;  /* the maker's view of the origin */
+bool is_maker_lost;
 byte written;
 byte maker_clock, later_write;   /* timestamps in the maker's new origin */
 hidden byte i, at, next, held, pass, is_healed;
@@ -70,6 +72,7 @@ hidden byte i, at, next, held, pass, is_healed;
 #define peer node[n].peers[p]
 #define NEXT(place, log) ((place) | LOWEST((log) & ~(place)))
 #define LACKS(store) (SIZE(store.rows) < SIZE(store.start))
+#define EXISTS(n) (n != MAKER || !is_maker_lost)
 #define OWNS(n) (n == MAKER && !retired)
 
 inline Copy(to, from) {
@@ -142,9 +145,11 @@ inline Fetch(is_reply_delivered) {
 
 /* Code: ForkRepair::Yields, Era::BranchAdoptedByPeer */
 #define maker node[MAKER].memory
-#define AGREES_WITH_MAKER (maker.adopted && !LACKS(maker) && maker.last == theirs.last && BUG != YIELDS_ONLY_TO_ADOPTERS)
+#define AGREES_WITH_MAKER (!is_maker_lost && maker.adopted && !LACKS(maker) && maker.last == theirs.last && BUG != YIELDS_ONLY_TO_ADOPTERS)
+#define REPLACES_MAKER (is_maker_lost && mine.last > theirs.last && BUG != WAITS_FOR_LOST_MAKER)
 #define YIELDS (mine.adopted -> theirs.adopted && p < n : \
-                n == MAKER || ((theirs.adopted || AGREES_WITH_MAKER) && BUG != ONLY_MAKER_YIELDS) || BUG == EVERY_NODE_YIELDS)
+                n == MAKER || REPLACES_MAKER || \
+                ((theirs.adopted || AGREES_WITH_MAKER) && BUG != ONLY_MAKER_YIELDS) || BUG == EVERY_NODE_YIELDS)
 
 /* A tip shows an adoption before that is durable.
    Code: Era::Notify, Era::OnHave, Era::OnTips, Forks::Compare */
@@ -266,6 +271,18 @@ inline Crash() {
   EACH_NODE(i) { RemoveFork(i); Reconnect(n, i); Reconnect(i, n); node[i].peers[n].has_adopted = false }
 }
 
+/* The writes that only the maker has are lost with it.
+   Code: Forks::RemovePeer */
+inline LoseMaker() {
+  if :: LOSS && n == MAKER && !LACKS(node[1].memory) && !LACKS(node[NODES - 1].memory) ->
+    Crash();
+    is_maker_lost = true; retired = false; written = 0; maker_clock = 0;
+    mine.start = 0; mine.last = 0; mine.rows = 0; mine.republished = 0; mine.adopted = false; Sync();
+    EACH_NODE(n) { RemoveFork(MAKER); written = written | me.disk.rows | me.disk.republished }
+    n = MAKER
+  :: else fi
+}
+
 /* ---- properties ---- */
 
 inline CheckState() {
@@ -282,7 +299,7 @@ inline Heal() {
     EACH_NODE(n) {
       EACH_NODE(p) {
         if
-        :: p != n ->
+        :: p != n && EXISTS(n) && EXISTS(p) ->
            ExpireFork(); Fetch(true); ReceiveTip(); Retire(); StartJob(); Compare(); Republish();
            Sync(); Adopt(); ReceiveSnapshot(); Install()
         :: else
@@ -292,7 +309,7 @@ inline Heal() {
     is_healed = true; at = 0;
     EACH_NODE(n) {
       CountForks();
-      is_healed = is_healed && held == 0 && mine.last == node[0].memory.last && mine.rows == mine.last;
+      is_healed = is_healed && held == 0 && (!EXISTS(n) || mine.last == node[1].memory.last) && mine.rows == mine.last;
       at = at | mine.rows | mine.republished
     }
     TRY(is_healed -> break)
@@ -319,10 +336,12 @@ active proctype cluster() {
   :: d_step { CheckState(); printf("Heal()\n"); Heal(); n = 0; p = 0 }
   :: atomic {
        select(n : 0 .. NODES - 1); select(p : 0 .. NODES - 1);
+       TRY(!EXISTS(n) || !EXISTS(p) -> n = 1; p = 1);
        if
        :: p == n ->
           if
           :: STEP(Write()) :: STEP(Retire()) :: STEP(Republish()) :: STEP(Adopt()) :: STEP(Sync()) :: STEP(Compact()) :: STEP(Crash())
+          :: STEP(LoseMaker())
           fi
        :: else ->
           if
