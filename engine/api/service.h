@@ -45,8 +45,9 @@ class ServiceApi {
   virtual const ConnectionView& connection(ConnectionId id) const = 0;
   // Sets the scope of later requests. If the namespace is known to be in another mode than the scope requires, nothing
   // changes, and its status is returned.
+  // Without a mode it starts afresh, as for the next user of a pooled connection: fallback need not show the earlier writes.
   virtual std::optional<Standing> Select(ConnectionId id, const Scope& scope) = 0;
-  // Sets the scope without that check.
+  // Only sets the scope.
   virtual void SetScope(ConnectionId id, const Scope& scope) = 0;
   virtual void SetStaleReads(ConnectionId id, bool reads_stale) = 0;
   virtual void JoinRestore(ConnectionId id, RestoreId restore) = 0;

@@ -572,6 +572,9 @@ void Raft::OnApplied(StepContext& context, const Applied& applied) {
                                 .verdict = ForwardVerdict::kApplied,
                                 .index = result.took_effect,
                                 .result = result.reply});
+      // The usual notice waits for the peer's sync. An outage in between would hide the write from its fallback.
+      if (late_.fallback.is_allowed)
+        Send(context, proposer.node, CommitNotice{hard_.term, {result.index, hard_.term}});
       Send(context, proposer.node, std::move(reply));
     }
   }

@@ -112,11 +112,17 @@ Payload Connection::TokenOf(GroupId group) const {
   return found == tokens_.end() ? Payload() : found->second;
 }
 
-bool Connection::IsAheadOfReplica(const Context& context, GroupId group) const {
-  const auto read_at = read_at_.find(group);
-  if (read_at == read_at_.end()) return false;
+bool Connection::IsAheadOfReplica(const Context& context, GroupId group,
+                                  Index LoggedAt::*request) const {
+  const auto logged = logged_at_.find(group);
+  if (logged == logged_at_.end() || logged->second.*request == Index()) return false;
   const StateMachine* const machine = context.host.machine(group);
-  return machine == nullptr || machine->applied().index < read_at->second;
+  return machine == nullptr || machine->applied().index < logged->second.*request;
+}
+
+void Connection::ForgetWrites(GroupId group) {
+  if (const auto logged = logged_at_.find(group); logged != logged_at_.end())
+    logged->second.any = {};
 }
 
 // Management requests are refused only to a restore that another one has replaced.
@@ -259,7 +265,12 @@ KeyPath Connection::KeyPathOf(const Context& context, const Slot& slot) const {
   if (!UsesKeys(slot.request)) return {};
   const Execute* const execute =
       restore_ == RestoreId() ? std::get_if<Execute>(&slot.request) : nullptr;
-  return ChooseKeyPath(context, slot.scope, execute, TokenOf(slot.scope.group));
+  const GroupId group = slot.scope.group;
+  const KeyPath path = ChooseKeyPath(context, slot.scope, execute, TokenOf(group));
+  // A read would miss the connection's own write, and a write would lose to it.
+  if (path.kind == KeyPath::Kind::kFallback && IsAheadOfReplica(context, group, &LoggedAt::any))
+    return {KeyPath::Kind::kRefused, Refusal::kBehind};
+  return path;
 }
 
 // The requests of a pipeline share one timeout.
@@ -467,9 +478,12 @@ void Connection::Finish(const Catalogue& catalogue, std::uint64_t number, Result
     Payload& token = tokens_[slot.scope.group];
     token = MergeTokens(token, result.outcome.token);
   }
-  if (number < sequence_end_ && !slot.summary.writes && result.is_done() &&
-      result.outcome.token.empty())
-    read_at_[slot.scope.group] = result.outcome.serial;
+  if ((number < sequence_end_ || slot.footprint.writes) && UsesKeys(slot.request) &&
+      result.is_done() && result.outcome.token.empty()) {
+    LoggedAt& logged = logged_at_[slot.scope.group];
+    logged.any = std::max(logged.any, result.outcome.serial);
+    if (number < sequence_end_ && !slot.summary.writes) logged.read = result.outcome.serial;
+  }
   const bool is_read = reads_in_flight_ > 0 && reads_.front().ticket.number == number;
   if (is_read || (number < sequence_end_ && slot.summary.values_returned > 0))
     typical_read_bytes_ = std::max(

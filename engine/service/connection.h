@@ -57,6 +57,8 @@ class Connection final : public ConnectionView {
 
   // ---- for the service
   void SetScope(const Scope& scope) { scope_ = scope; }
+  // Fallback need not show the strong writes that it has made so far.
+  void ForgetWrites(GroupId group);
   // It may use the namespaces that are reserved for this restore, and no others. 0: it is an ordinary client again.
   void JoinRestore(RestoreId restore) { restore_ = restore; }
   // Waits for replicas last at most this long from now on.
@@ -96,11 +98,18 @@ class Connection final : public ConnectionView {
     std::size_t result_bytes = 0;
   };
 
+  // The leader answers a logged request before this node has applied it.
+  struct LoggedAt {
+    Index read;  // of the last read in a strong sequence
+    Index any;
+  };
+
   Slot& SlotOf(std::uint64_t number) { return slots_[static_cast<std::size_t>(number - first_)]; }
   std::size_t FreeResultBytes() const;
   Payload TokenOf(GroupId group) const;
-  // Whether a stale read could show an older state than an earlier read has.
-  bool IsAheadOfReplica(const Context& context, GroupId group) const;
+  // Whether this node's state is older than the one that such a request has seen.
+  bool IsAheadOfReplica(const Context& context, GroupId group,
+                        Index LoggedAt::*request = &LoggedAt::read) const;
   bool IsLockedOut(const Catalogue& catalogue, const Slot& slot) const;
   Result LockedOut() const;
   static void Analyze(Slot& slot);
@@ -149,8 +158,7 @@ class Connection final : public ConnectionView {
   Watches watches_;
   bool is_watching_ = false;
   std::map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
-  // Of its last read in a strong sequence, which the leader answers before this node has applied it.
-  std::map<GroupId, Index> read_at_;
+  std::map<GroupId, LoggedAt> logged_at_;
   std::size_t request_bytes_ = 0;  // of unfinished requests
   std::size_t queued_bytes_ = 0;   // of those that have not started
   std::size_t result_bytes_ = 0;

@@ -68,7 +68,9 @@ std::optional<Standing> Service::Select(ConnectionId id, const Scope& scope) {
   if (scope.required_mode && IsModeDurable(replica, scope.group) &&
       replica.group(scope.group)->mode().mode != *scope.required_mode)
     return replica.group(scope.group)->standing();
-  At(id).connection.SetScope(scope);
+  Connection& selecting = At(id).connection;
+  selecting.SetScope(scope);
+  if (!scope.required_mode) selecting.ForgetWrites(scope.group);
   return std::nullopt;
 }
 

@@ -289,9 +289,7 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
     // `CheckLateWrites` covers what follows a fallback write.
     const bool saw_later_write =
         a.by_fallback && b.by_fallback && later.writes && !earlier.writes && a.dot >= b.dot;
-    // The leader may have answered the earlier request just before the outage, and this node never applied it.
-    const bool may_lag = !a.by_fallback && (may_be_logged || !earlier.submitted.may_be_stale());
-    is_in_order = (may_lag || a.index <= b.index) && !saw_later_write;
+    is_in_order = a.index <= b.index && !saw_later_write;
   } else if (a.is_eventual && b.dot == OriginAt{}) {
     const VersionVector owed = a.dot != OriginAt{} ? WithSeq({}, a.dot) : a.seen;
     is_in_order = b.seen.Covers(eras_.BeforeForks({later.submitted.group, a.era}, owed));

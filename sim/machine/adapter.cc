@@ -387,7 +387,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
   const Socket& socket = *link.socket;
   const service::Scope scope{group, data.request.required_mode, data.request.reads_stale};
   // As a Redis client selects a namespace, and as a gRPC call names one.
-  if (!socket.is_pipelined) {
+  if (!socket.is_pipelined || !scope.required_mode) {
     service_.SetScope(link.id, scope);
   } else if (service_.Select(link.id, scope)) {
     link.pending.push_back({Pending::Kind::kRefusedHere});

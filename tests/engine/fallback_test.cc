@@ -359,6 +359,48 @@ TEST_F(FallbackService, ADenialEndsItButKeepsItsWrites) {
   EXPECT_EQ(Value("k"), "v");
 }
 
+TEST_F(FallbackService, ShowsAStrongWriteThatWasAcknowledgedBeforeTheNodeHadSyncedIt) {
+  Set("k", "old");
+  Allow();
+  cluster_.HoldDisk(kSelf);
+  ASSERT_EQ(Set("k", "strong"), "ok");
+  cluster_.ReleaseDisk(kSelf);
+  Isolate();
+  ASSERT_EQ(Start(), FallbackObstacle::kNone);
+  EXPECT_EQ(Value("k"), "strong");
+  EXPECT_EQ(Set("k", "late"), "ok");
+  Heal();
+  EXPECT_EQ(Value("k"), "late");
+}
+
+TEST_F(FallbackService, RefusesOnlyTheConnectionWhoseStrongWriteTheNodeLacks) {
+  Set("k", "old");
+  Allow();
+  service_->Submit(client_, Execute{{PutOp{"k", "strong"}}});
+  for (const ClientRequest& request : service_->TakeRequests(cluster_.now()))
+    sent_[cluster_.Ask(kSelf, request)] = request.id;
+  while (!cluster_.packets().empty()) {
+    const Cluster::Packet& next = cluster_.packets().front();
+    if (next.to == kSelf && std::holds_alternative<AppendRequest>(next.message.message)) {
+      cluster_.Drop(0);
+    } else {
+      cluster_.Deliver(0);
+    }
+    while (cluster_.Sync(kPeer) || cluster_.Sync(NodeId(2)) || cluster_.Work(kPeer)) {
+    }
+  }
+  Isolate();
+  ASSERT_EQ(Shown(Await(client_)), "ok");
+  ASSERT_EQ(Start(), FallbackObstacle::kNone);
+  EXPECT_EQ(Value("k"), "behind");
+  EXPECT_EQ(Set("k", "late"), "behind");
+  const ConnectionId other = service_->Open();
+  service_->Submit(other, Execute{{GetOp{"k"}}});
+  EXPECT_EQ(Shown(Await(other)), "old");
+  service_->Select(client_, {kGroup});  // as for the next gRPC call
+  EXPECT_EQ(Value("k"), "old");
+}
+
 class FallbackAtVersion5 : public FallbackService {
  protected:
   FallbackAtVersion5() : FallbackService(OldOptions()) {}
