@@ -138,6 +138,7 @@ sim_batches = {
     'scenario/ablation.cc',
     'scenario/aim.cc',
     'scenario/aim_fallback.cc',
+    'scenario/aim_absence.cc',
     'scenario/aim_generator.cc',
     'scenario/aim_handicaps.cc',
     'scenario/aim_recipes.cc',

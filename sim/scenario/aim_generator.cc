@@ -71,8 +71,10 @@ class AimGenerator {
   }
 
   void DrawCluster(const std::vector<std::string>& steps) {
-    const bool needs_spare = std::ranges::any_of(
-        steps, [](const std::string& step) { return ProtocolOf(step) == "member_change"; });
+    const bool needs_spare = std::ranges::any_of(steps, [this](const std::string& step) {
+      return ProtocolOf(step) == "member_change" ||
+             (ProtocolOf(step) == "absence" && dice_.OneIn(4));
+    });
     const std::uint32_t spares = Fix("cluster.spares", needs_spare ? 1 : 0);
     const auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
     run_.nodes = Fix("cluster.nodes", std::min(voters + spares, 9U));

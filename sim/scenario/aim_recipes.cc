@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/scenario/aim_absence.h"
 #include "sim/scenario/aim_fallback.h"
 #include "sim/scenario/aim_handicaps.h"
 
@@ -409,6 +410,7 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"member_change", 5, kOnce, StartMemberChange},
       {"to_eventual", 2, kAny, StartSwitchToEventual},
       {"to_strong", 5, kAny, StartSwitchToStrong},
+      {"absence", 4, kAny, StartAbsence},
       {"collection", 2, kAny, StartCollection},
       {"fork_repair", 8, kFirst, StartForkRepair},
       {"fallback", 4, kOnce, StartFallbackOutage},

@@ -103,6 +103,18 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"to_strong.sealed", 3,
        Entering([](const Raft& it) { return it.mode().mode == Mode::kStrong; })},
 
+      {"absence.predrain", 2, Entering([](const Raft& it) { return !it.mode().absent.empty(); })},
+      {"absence.step_proposed", 3, Proposing<EntryKind::kSwitchStep>()},
+      {"absence.fenced", 2, IsInSwitchPhase<Phase::kFenced>},
+      {"absence.fence_reported", 3, Sending<EraHave>([](auto& it) { return it.fence != Index(); })},
+      {"absence.completed", 2, Entering([](const Raft& it) { return it.late().is_open(); })},
+      {"absence.stopped", 1, Entering([](const Raft& it) { return it.needs_state(); })},
+      {"absence.installing", 1, IsInInstallPhase<InstallPhase::kSwitching>},
+      {"absence.debt_known", 1,
+       Entering([](const Raft& it) { return Contains(it.late().Debtors(), it.self()); })},
+      {"absence.late_writes_proposed", 3, Proposing<EntryKind::kLate>()},
+      {"absence.settled", 2, Entering([](const Raft& it) { return !it.late().is_open(); })},
+
       {"collection.proposed", 3, Proposing<EntryKind::kCollect>()},
       {"collection.tombstones_removed", 4, "era.tombstones_collected"},
       {"collection.expired_rows_removed", 3, "expiry.collected"},
