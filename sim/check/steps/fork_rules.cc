@@ -12,6 +12,8 @@ void CheckForkIsNoticed(const GroupStep& step) {
   if (step.traffic.received.size() != 1 || step.before.replays ||
       !step.raft.configuration().IsMember(step.traffic.from))
     return;
+  // A fenced node ignores the reports of absentees, whose branches return as late writes.
+  if (era.is_fenced() && Contains(step.raft.mode().absent, step.traffic.from)) return;
   step.ReceivedInEra<EraHave>([&](const EraHave& report) {
     for (const OriginTip& tip : report.tips) {
       const auto log = era.logs().find(tip.origin);
