@@ -314,6 +314,10 @@ bool Era::AcceptsStateOf(NodeId node, bool expects_tips,
     if (tip.is_adopted && peer->reported.Of(origin) < tip.last.seq) return false;
     const Forks::Relation relation = Forks::Compare(log, tip.last);
     if (needs_proof) return relation == Forks::Relation::kSame;
+    // A restart forgets forks. A former origin of this node no longer grows, so the peer either catches up or finds the fork.
+    if (relation == Forks::Relation::kUnknown && origin != own_ && is_own(origin) &&
+        tip.last.seq < log.last().seq)
+      return false;
     if (relation != Forks::Relation::kForked && !forks_.Has(node, origin))
       return !log.lacks() || tip.last.seq >= log.dropped().seq;
     // A peer with the newer branch may have to wait long for the restored node. That node itself would lose its own writes.

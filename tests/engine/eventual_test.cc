@@ -432,6 +432,21 @@ struct LoneEra {
   MonoTime now{1};
 };
 
+TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
+  const OriginId former(1);
+  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
+  const RecoveredOrigin log{.origin = former, .dropped = {}, .last = last, .merged = last.seq};
+  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  const auto accepts = [&](const OriginPlace& tip) {
+    const EraHave report{.have = {}, .tips = {{former, tip}}};
+    lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
+    return lone.era.AcceptsStateOf(kB, true, [](OriginId) { return true; });
+  };
+  EXPECT_FALSE(accepts({OriginSeq(4), Stamp(40), Digest{2}}));
+  EXPECT_TRUE(accepts(last));
+}
+
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
 TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {
   EraOptions options;
