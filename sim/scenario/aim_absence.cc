@@ -75,7 +75,9 @@ std::int64_t StartAbsence(AimedRunDraft& run) {
   if (must_stop || run.dice.OneIn(2)) {
     // The absentees can then follow the Raft log, which may release entries that they lack.
     run.settings.SetBetween("cluster.options.log_keep", "8", "60");
-    run.settings.SetBetween("cluster.options.snapshot_every", "3", "20");
+    // Frequent compaction would put an earlier fork beyond repair.
+    if (run.scenario.aim.plan.empty())
+      run.settings.SetBetween("cluster.options.snapshot_every", "3", "20");
   }
   const std::vector<NodeId> absent = DrawAbsentees(run);
   // Sometimes the absentees never see the eventual era.
