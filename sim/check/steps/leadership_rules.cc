@@ -43,7 +43,9 @@ void CheckQuiesced(const GroupStep& step) {
 void CheckLeaderDuties(const GroupStep& step, const Leader& leader) {
   const Raft& raft = step.raft;
   const auto* const read = step.InputAs<LogRead>();
-  const auto* const chunk = step.InputAs<ChunkRead>();
+  const auto* chunk = step.InputAs<ChunkRead>();
+  step.Emitted<OpenSnapshot>([&](const OpenSnapshot&) { chunk = nullptr; });  // starts over
+
   for (const Progress& peer : leader.peers) {
     const bool awaits_reply = !peer.in_flight.empty() || peer.probe_sent;
     kLeadershipRule(step, !awaits_reply || peer.resend_at != kNever, "would never resend to n",
