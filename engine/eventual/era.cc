@@ -152,7 +152,8 @@ std::optional<VersionVector> Era::HeldBy(const NodeSet& nodes, std::uint64_t mem
   for (const NodeId node : nodes) {
     const auto peer = std::find_if(peers_.begin(), peers_.end(),
                                    [&](const Peer& one) { return one.node == node; });
-    if (node != self_ && peer == peers_.end()) return std::nullopt;
+    // The epoch alone cannot tell a silent peer from one that has reported in epoch 0.
+    if (node != self_ && (peer == peers_.end() || !lag_.HasHeard(node))) return std::nullopt;
     const std::uint64_t goes_by = node == self_ ? goes_by_ : peer->members;
     if (goes_by != members_epoch) return std::nullopt;
     held.Join(node == self_ ? durable() : peer->have);

@@ -24,6 +24,7 @@ class LagTracker {
   void OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries);
   void OnHave(NodeId from, const EraHave& message);
 
+  bool HasHeard(NodeId member) const { return heard_.contains(member); }
   // `reported`: what the member itself has told this node. nullopt: nothing is known of the member.
   std::optional<OriginSeq> Held(NodeId member, OriginAt reported) const;
   // When the first entry after `held` was written. nullopt: unknown.
