@@ -196,14 +196,22 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver,
       while (target.peer == target.node) target.peer = any_node();
       // Apart from all other events, because a replay may order simultaneous ones differently.
       at_ns += dice.Between(100, 900);
-      const auto id = static_cast<FaultId>(kFirstAimedFault + shared_.config.aim.damage.size() +
-                                           faults_.size());
-      shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
-      faults_.push_back({plan, name, target, dice.Bits(), is_for_good});
+      Schedule(at_ns, {plan, name, target, dice.Bits(), is_for_good});
       target.node = NodeId(target.node.value() % nodes + 1);
     }
   }
   trigger.last_fault_ns = at_ns;
+  // Unlike a fault, a transfer changes the leader before the step is over.
+  if (!dice.OneIn(6)) return;
+  const std::int64_t transfer_ns = shared_.now() + timeout_ns / dice.LogBetween(2, 1'000) + 50;
+  Schedule(transfer_ns, {plan, TransferAction::kTraits.name, {any_node(), {}, nodes, 0}, 0});
+}
+
+void AimedFaults::Schedule(std::int64_t at_ns, const Fault& fault) {
+  const auto id =
+      static_cast<FaultId>(kFirstAimedFault + shared_.config.aim.damage.size() + faults_.size());
+  shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
+  faults_.push_back(fault);
 }
 
 // Most of a log is on every node and in every state. So half of the damage looks for the newest entries, or for ones that
@@ -259,6 +267,12 @@ void AimedFaults::Inject(FaultId id) {
   const std::size_t index = id - kFirstAimedFault - damage.size();
   // A copy, because an action may cause another step, which adds faults.
   const Fault fault = faults_[index];
+  if (fault.name == TransferAction::kTraits.name) {
+    Apply(id,
+          TransferAction{shared_.config.namespaces[fault.plan.name_space].name, fault.target.node},
+          0);
+    return;
+  }
   AimDice dice(fault.seed);
   if (dice.OneIn(3)) clients_.Burst(fault.target.node, fault.plan.name_space);
   for (int draw = 0; draw < kMaxAimedDraws; ++draw) {

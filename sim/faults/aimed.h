@@ -31,6 +31,7 @@ class AimedFaults {
 
   void OnSend(const Frame& frame);
   void OnStep(Trigger& trigger, NodeId node, NodeId receiver, std::optional<MessageType> sent = {});
+  void Schedule(std::int64_t at_ns, const Fault& fault);
   void LookAtMarks(Trigger& trigger, NodeId node);
   void LookAtStates(Trigger& trigger, const Event& event);
   void AimDamage(DamageAction& damage) const;

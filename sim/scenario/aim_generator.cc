@@ -90,6 +90,7 @@ class AimGenerator {
       for (std::int64_t i = 1; i <= count; ++i)
         all.push_back({Cat("extra", i), dice_.OneIn(2) ? Mode::kEventual : Mode::kStrong});
       settings_.SetBetween("workload.ops.drop_namespace", "1", "2", "0.8");
+      settings_.SetBetween("cluster.options.rebalance_every", "50ms", "500ms", "0.5");
     }
     // Those at the other even positions are created late.
     const std::size_t any = dice_.Below(all.size());
@@ -103,6 +104,7 @@ class AimGenerator {
     // The engine gives up on a step after 1, 4 or 8 timeouts.
     run_.max_duration_ns =
         run_.Timeouts(dice_.OneIn(40) ? 24 : dice_.Pick<int>({2, 2, 2, 3, 5, 5, 6, 12}));
+    const std::int64_t prepared_from_ns = run_.now_ns;
     std::int64_t length_ns = RecipeOf(step).start(run_);
     const std::uint64_t pattern = dice_.Below(is_last ? 5 : 4);
     if (pattern == 0) AimAt(step, 2 + dice_.Below(2));
@@ -116,8 +118,22 @@ class AimGenerator {
       aimed.skipped = dice_.Below(5);
     }
     end_ns_ = std::max(end_ns_, run_.now_ns + length_ns);
-    run_.now_ns += dice_.Between(dice_.OneIn(3) ? 0 : length_ns / 2, length_ns);
+    if (run_.name_space != 0 && is_last && dice_.OneIn(2)) DropNamespaceWithin(length_ns);
+    // The next protocol may already be running when this one starts.
+    const std::int64_t lead_ns = std::min(run_.timeout_ns, run_.now_ns - prepared_from_ns);
+    run_.now_ns += dice_.OneIn(3) ? dice_.Between(0, lead_ns + length_ns / 4) - lead_ns
+                                  : dice_.Between(length_ns / 3, length_ns);
     if (dice_.OneIn(3)) run_.subject = run_.AnyVoter();
+  }
+
+  void DropNamespaceWithin(std::int64_t length_ns) {
+    AimedRunDraft later = run_;
+    later.now_ns += dice_.Between(0, length_ns);
+    OperationAction drop;
+    drop.op = ScheduledOp::kDropNamespace;
+    drop.node = run_.AnyVoter();
+    drop.name_space = run_.name();
+    later.Do(drop);
   }
 
   // Each fault hits the recovery from the one before: the step's next attempt, or a later step.
@@ -148,7 +164,8 @@ class AimGenerator {
     AimedStep& aimed = AimAt(step, 1);
     aimed.length = AimedStep::Length::kMaximum;
     aimed.max_duration_ns = run_.Timeouts(1, 2);
-    BeginWith(aimed, dice_.Pick<std::string>({"isolate", "isolate", "pause", "clog"}));
+    BeginWith(aimed,
+              dice_.Pick<std::string>({"isolate", "isolate", "pause", "clog", "disconnect"}));
     return aimed.max_duration_ns;
   }
 

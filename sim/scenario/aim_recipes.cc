@@ -226,6 +226,7 @@ void MakeStatesDiffer(AimedRunDraft& run) {
 std::int64_t StartReplay(AimedRunDraft& run) {
   RunInEitherMode(run);
   KeepWholeLogs(run);
+  if (run.dice.OneIn(3)) run.Switch(run.mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong);
   run.now_ns += run.Timeouts(0, 2);
   run.Do(IsolateAction{run.subject}, run.Timeouts(4, 6));
   for (int i = 0; i < 2; ++i) DamageStore(run, run.subject, StorePart::kMap);
@@ -254,12 +255,27 @@ std::int64_t StartRebuild(AimedRunDraft& run) {
   return run.Timeouts(5);
 }
 
+// The subject leads, and its newest entries reach no follower.
+void AppendAlone(AimedRunDraft& run) {
+  run.Do(TransferAction{run.name(), run.subject});
+  run.now_ns += run.timeout_ns / 2;
+  run.Do(DropMessagesAction{run.subject, MessageType::kAppendRequest, Direction::kOutOf},
+         run.Timeouts(1, 3));
+  run.now_ns += run.timeout_ns;
+}
+
 std::int64_t StartLogRepair(AimedRunDraft& run) {
   RunInEitherMode(run);
   run.settings.Set("cluster.options.log_cache_entries", "0");
   run.settings.SetBetween("cluster.options.log_keep", "5", "100");
   const bool is_last_copy = run.dice.OneIn(3);
-  is_last_copy ? LeaveOneCopy(run, run.subject) : AddHandicaps(run);
+  if (is_last_copy) {
+    LeaveOneCopy(run, run.subject);
+  } else if (run.mode == Mode::kStrong && run.dice.OneIn(3)) {
+    AppendAlone(run);
+  } else {
+    AddHandicaps(run);
+  }
   const bool hits_several = run.dice.OneIn(3);
   for (std::int64_t i = run.dice.Between(2, 5); i > 0; --i)
     DamageStore(run, hits_several ? run.AnyVoter() : run.subject, StorePart::kLog);
@@ -412,7 +428,7 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"to_strong", 5, kAny, StartSwitchToStrong},
       {"absence", 4, kAny, StartAbsence},
       {"collection", 2, kAny, StartCollection},
-      {"fork_repair", 8, kFirst, StartForkRepair},
+      {"fork_repair", 14, kFirst, StartForkRepair},
       {"fallback", 4, kOnce, StartFallbackOutage},
       {"rebuild", 4, kOnce, StartRebuild},
       {"log_repair", 3, kAny, StartLogRepair},
