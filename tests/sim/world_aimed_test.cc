@@ -121,6 +121,42 @@ TEST(AimedRun, ReachesEveryStep) {
   }
 }
 
+TEST(AimedRun, HealsTheClusterWithoutANodeThatIsGoneForGood) {
+  const Scenario scenario =
+      Parse(R"("cluster":{"nodes":3},"aim":{"at":["strong_request"],"faults":["crash"]})").value();
+  RunConfig config = Draw(scenario, 1);
+  config.aim.plan.clear();
+  config.schedule = {{AtTime{1'000'000'000}, CrashAction{NodeId(2)}}};
+  config.time.horizon_ns = 1'500'000'000;
+  config.process.aimed_crash_parts = {};
+  RunSettings settings;
+  settings.resolve = true;
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    const RunResult result = RunOnce(scenario, config, seed, settings);
+    EXPECT_EQ(result.resolved.value().script.value().cores.at(0),
+              (std::vector{NodeId(1), NodeId(3)}));
+  }
+}
+
+// A transfer needs one `timeout_now`, and nothing else does.
+TEST(DropMessages, LosesOrDelaysOneTypeInOneDirection) {
+  for (const auto& [keys, is_transferred] : std::vector<std::pair<std::string, bool>>{
+           {R"("type":"timeout_now")", false},
+           {R"("type":"timeout_now","direction":"out_of")", true},
+           {R"("type":"timeout_now","delay":"50ms")", true},
+           {R"("type":"system")", true}}) {
+    const Scenario scenario =
+        Parse(Cat(kQuickElections, R"("time":{"horizon":"3s"},"workload":{"ops":{"put":1}},
+        "schedule":[{"at":"1s","do":"transfer","to":1},{"at":"2s","do":"transfer","to":2},
+                    {"at":"1500ms","do":"drop_messages","node":2,"for":"1s",)",
+                  keys, "}]"))
+            .value();
+    const RunResult result = RunOnce(scenario, Draw(scenario, 1), 1, {});
+    EXPECT_EQ(result.verdict, Verdict::kPass) << keys;
+    EXPECT_NE(result.marks.contains("transfer.aborted"), is_transferred) << keys;
+  }
+}
+
 TEST(AimedRun, WarnsIfItsStepIsNotReached) {
   const Scenario scenario =
       Parse(R"("time":{"horizon":"1500ms"},"aim":{"at":["rebuild.done"],"faults":["crash"]})")
