@@ -112,6 +112,15 @@ void Era::OnFlushStarted() {
     spread.flushed = merged ? spread.goes() : OriginPlace();
     if (spread.flushed.seq < spread.trimmed.seq && spread.trimmed.seq <= logs_.at(origin).merged())
       spread.flushed = spread.trimmed;
+    // A tip within the uncached part of the log could not be compared when it arrived. If it is of another branch, the repair
+    // will need these entries.
+    for (const Peer& peer : peers_) {
+      const auto tip = peer.tips.find(origin);
+      if (tip == peer.tips.end() || tip->second.last == spread.flushed) continue;
+      const OriginPlace& theirs = tip->second.last;
+      if (theirs.seq >= spread.flushed.seq && theirs.stamp <= spread.flushed.stamp)
+        spread.flushed = OriginPlace();
+    }
   }
 }
 
