@@ -12,6 +12,13 @@ namespace {
 
 bool IsFirstProtocol(const AimedRunDraft& run) { return run.scenario.aim.plan.empty(); }
 
+bool HasFork(const AimedRunDraft& run) {
+  return std::ranges::any_of(run.scenario.schedule, [](const ScheduleEntry& entry) {
+    const auto* const crash = std::get_if<CrashAction>(&entry.action);
+    return crash != nullptr && crash->lose == Loss::kOrigins;
+  });
+}
+
 // Lets clients write in that mode for a while.
 void RunInMode(AimedRunDraft& run, Mode mode) {
   if (run.mode == mode && !IsFirstProtocol(run)) return;
@@ -110,13 +117,15 @@ std::int64_t StartMemberChange(AimedRunDraft& run) {
     run.settings.SetBetween("workload.change_members", "3/s", "10/s");
     return run.Timeouts(4);
   }
-  if (run.dice.OneIn(6)) {
+  // The product cannot repair a fork once the only member with the adopted branch is lost (ADR 20).
+  const bool may_lose_member = !HasFork(run);
+  if (run.dice.OneIn(6) && may_lose_member) {
     // These also add or remove alone, and replace a change that is in progress.
     run.settings.SetBetween("workload.ops.replace_member", "3", "10");
     return run.Timeouts(5);
   }
   OperationAction replace;
-  replace.members.lost = run.voters > 2 && run.dice.OneIn(5);
+  replace.members.lost = run.voters > 2 && run.dice.OneIn(5) && may_lose_member;
   if (replace.members.lost) {
     run.Do(CrashAction{run.subject});
     run.now_ns += run.Timeouts(0, 2);
