@@ -43,9 +43,7 @@ void CheckQuiesced(const GroupStep& step) {
 void CheckLeaderDuties(const GroupStep& step, const Leader& leader) {
   const Raft& raft = step.raft;
   const auto* const read = step.InputAs<LogRead>();
-  const auto* chunk = step.InputAs<ChunkRead>();
-  step.Emitted<OpenSnapshot>([&](const OpenSnapshot&) { chunk = nullptr; });  // starts over
-
+  const auto* const chunk = step.InputAs<ChunkRead>();
   for (const Progress& peer : leader.peers) {
     const bool awaits_reply = !peer.in_flight.empty() || peer.probe_sent;
     kLeadershipRule(step, !awaits_reply || peer.resend_at != kNever, "would never resend to n",
@@ -53,7 +51,7 @@ void CheckLeaderDuties(const GroupStep& step, const Leader& leader) {
     if (read != nullptr && read->ok)
       kLeadershipRule(step, peer.log_read != read->id,
                       "keeps waiting for entries that it has read");
-    if (chunk != nullptr && leader.view &&
+    if (chunk != nullptr && leader.view && leader.view->opening == PortRequest() &&
         (peer.needs_state || peer.state == ProgressState::kSnapshot))
       kLeadershipRule(step, peer.chunk_read != chunk->id,
                       "keeps waiting for a chunk that it has read");
