@@ -179,6 +179,8 @@ bool Raft::AwaitsSlowVotes(const StepContext& context) const {
 }
 
 void Raft::NoteElection(StepContext& context, VoteKind kind, NodeId candidate) {
+  // A request that arrives after the election must not erase the memory of its winner.
+  if (candidate != self_ && leader_ != NodeId()) return;
   const NodeId former = std::exchange(last_leader_, NodeId());
   if (kind == VoteKind::kVote && former != NodeId() && former != self_ && former != candidate)
     context.out.events.failed_leaders.push_back(former);
