@@ -559,7 +559,9 @@ void Era::LookForMissing(EraContext& context) {
 }
 
 void Era::Notify(EraContext& context, Peer& peer) {
-  if (!Speaks()) return;
+  // A node that has booted with skipped entries waits for a snapshot. A peer that has adopted a branch may have none to send until
+  // it has merged this node's rows, for which it needs the tips.
+  if (!Speaks() && !(Lacks() && CountAdoptedBy(peer.node) > 0)) return;
   if (context.now >= peer.notice_at) peer.tell = true;
   if (!peer.tell) return;
   // Until the state has an adopted branch, the vector omits that log, even entries that this node has acknowledged.
