@@ -103,7 +103,7 @@ void SetConnectionClients(AimSettings& it, AimDice& dice) {
 
 // Each is small in a few runs, because together they would leave little work to do.
 void SetRareLimits(AimSettings& it, AimDice& dice) {
-  static constexpr const char* kLimits[][3] = {
+  static constexpr const char* kSmallLimits[][3] = {
       {"options.max_append_bytes", "60B", "600B"},
       {"options.max_inflight_bytes", "200B", "2KiB"},
       {"options.max_unapplied_bytes", "1500B", "4KiB"},
@@ -115,7 +115,7 @@ void SetRareLimits(AimSettings& it, AimDice& dice) {
       {"options.session_window_bytes", "1B", "200B"},
       {"service.max_batch_txns", "1", "4"},
   };
-  for (const auto& [key, low, high] : kLimits) {
+  for (const auto& [key, low, high] : kSmallLimits) {
     if (dice.OneIn(8)) it.SetBetween(Cat("cluster.", key), low, high);
   }
   if (dice.OneIn(16)) it.SetBetween("cluster.options.max_requests", "4", "12");
