@@ -249,6 +249,8 @@ void AvailabilityMonitor::LookAtNewLeader(GroupId group) {
   // The hang has only delayed the candidate's own vote. Its higher term deposes the leader whether it wins or not.
   if (term_starts_[{group, leader->id()}].precedes_hang) return;
   const Raft* const former = RaftOf(*before, group);
+  // One of two voters that lost its role during the hang could not be elected again before it ended.
+  if (former != nullptr && former->configuration().incoming.size() == 2) return;
   const bool was_ordered = shared_.membership.last_transfer_order_ns() >=
                            shared_.now() - 2 * options_.election_timeout_max.ns;
   const bool was_needed = was_ordered || !hang->second.others.IsWhole() || former == nullptr ||
