@@ -216,7 +216,8 @@ TEST(Alone, IsNobodyWhoWaitsForAState) {
     LogStore store = LogStore::Open(log, remains.identity).value();
     const RecoveredGroup& group = store.recovered().groups.front();
     const OriginPlace far{OriginSeq(1'000'000), Stamp(~std::uint64_t{0}), {}};
-    const std::vector<LogRecord> skip{DropOriginPrefix{group.group, 1000, OriginId(77), far, true}};
+    // The namespace was created strong, so its odd eras are eventual.
+    const std::vector<LogRecord> skip{DropOriginPrefix{group.group, 1001, OriginId(77), far, true}};
     ASSERT_TRUE(store.Append(PersistSeq(1), skip).ok());
   }
   MemKv new_log;
