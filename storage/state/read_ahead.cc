@@ -14,7 +14,7 @@ constexpr KvLimit kFirstMissingPage{.rows = 32, .bytes = std::size_t{256} << 10}
 constexpr KvLimit kNextMissingPage{.rows = 4096, .bytes = std::size_t{2} << 20};
 constexpr std::size_t kPageGrowth = 8;
 constexpr Duration kQuickRead = Microseconds(500);
-constexpr std::uint64_t kQuickReadsInARow = 16;
+constexpr std::uint32_t kQuickReadsInARow = 16;
 
 absl::Status DiskNeeded() { return absl::CancelledError(""); }
 
@@ -56,18 +56,27 @@ const ReadAhead::Page* ReadAhead::Covering(std::string_view key) const {
 }
 
 bool ReadAhead::MayReadDisk(std::string_view key) const {
-  return !avoids_disk_ || (quick_reads_ >= kQuickReadsInARow && IsSpanKey(key));
+  return !avoids_disk_ || (is_reading_past_ && QuickReadsOf(key) >= kQuickReadsInARow);
+}
+
+std::uint32_t& ReadAhead::QuickReadsOf(std::string_view key) const {
+  return IsSpanKey(key) ? quick_span_reads_ : quick_row_reads_;
+}
+
+void ReadAhead::NoteRead(std::string_view key) const {
+  if (avoids_disk_ && IsSpanKey(key)) is_reading_past_ = true;
 }
 
 bool ReadAhead::IsQuick(MonoTime start) const { return clock_ && now() - start < kQuickRead; }
 
 void ReadAhead::CountRead(std::string_view key, bool was_quick) const {
-  if (IsSpanKey(key)) quick_reads_ = was_quick ? quick_reads_ + 1 : 0;
+  std::uint32_t& count = QuickReadsOf(key);
+  count = was_quick ? std::min(count + 1, kQuickReadsInARow) : 0;
 }
 
 template <class DiskRead>
 auto ReadAhead::Timed(std::string_view key, DiskRead read) const {
-  if (!IsSpanKey(key)) return read();
+  if (!is_reading_past_ && !IsSpanKey(key)) return read();
   const MonoTime start = now();
   auto result = read();
   CountRead(key, result.ok() && IsQuick(start));
@@ -79,6 +88,7 @@ void ReadAhead::NoteMissing(Request request) const {
 }
 
 absl::StatusOr<std::optional<std::string>> ReadAhead::Get(std::string_view key) const {
+  NoteRead(key);
   const Page* const page = Covering(key);
   if (page == nullptr && !MayReadDisk(key)) {
     has_failed_ = true;
@@ -115,6 +125,7 @@ void ReadAhead::GetMany(std::span<const std::string_view> keys, std::size_t max_
 absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std::string_view> to,
                                        KvLimit limit) const {
   if (!to) return disk_.Scan(from, to, limit);
+  NoteRead(from);
   KvPage found;
   while (from < *to) {
     const Page* const page = Covering(from);
@@ -132,7 +143,9 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
     if (found.more) return found;
   }
   if (from >= *to) return found;
-  if (MayReadDisk(from)) return Timed(from, [&] { return disk_.Scan(from, to, limit); });
+  // A scan of rows can pass any number of deleted ones.
+  if (!avoids_disk_ || (IsSpanKey(from) && MayReadDisk(from)))
+    return Timed(from, [&] { return disk_.Scan(from, to, limit); });
   KvLimit wanted = kFirstMissingPage;
   const auto next = by_from_.lower_bound(from);
   if (next != by_from_.begin() && std::prev(next)->second->to == from) {
@@ -151,6 +164,7 @@ bool ReadAhead::TryWithoutDisk(absl::FunctionRef<void()> read) {
   avoids_disk_ = max_bytes_ > 0;
   read();
   avoids_disk_ = false;
+  is_reading_past_ = false;
   return !has_failed_;
 }
 

@@ -3,7 +3,8 @@
 // Model: the write buffer reads its disk through this. A *page* has all rows of the disk in a key range. A read that no page
 //   covers goes to the disk, except during `TryWithoutDisk`, where it fails and is recorded as a request for a page.
 //   A read of the past needs several rows of a history's spans, one after the other, and each failed try costs more than a read from
-//   the page cache. So tries read those from the disk for as long as that has been quick.
+//   the page cache. So tries read those from the disk for as long as that has been quick. A try that has read a span looks up
+//   current rows in the same way. They are timed apart, because one kind may be cached and the other not.
 // Invariants: pages are dropped when a write layer has been synced. Until then the buffer has every layer that the disk may
 //   have received since a page was read. No page contains another.
 // Limits: `max_bytes`; the least recently used page is dropped. With 0, every read goes to the disk.
@@ -47,7 +48,7 @@ class ReadAhead final : public KvReader {
   // `disk` must outlive it.
   ReadAhead(const Kv& disk, std::size_t max_bytes) : disk_(disk), max_bytes_(max_bytes) {}
 
-  // It times the reads of spans, on any thread. Without one, none counts as quick.
+  // It times the reads, on any thread. Without one, none counts as quick.
   void SetClock(std::function<MonoTime()> clock) { clock_ = std::move(clock); }
   // To be called before each use, with the oldest layer that the buffer will put over what it reads here.
   ReadAhead& Under(std::uint32_t first_unsynced_layer);
@@ -80,6 +81,8 @@ class ReadAhead final : public KvReader {
   // Marks it as used. nullptr: there is none.
   const Page* Covering(std::string_view key) const;
   bool MayReadDisk(std::string_view key) const;
+  std::uint32_t& QuickReadsOf(std::string_view key) const;
+  void NoteRead(std::string_view key) const;
   MonoTime now() const { return clock_ ? clock_() : MonoTime(); }
   bool IsQuick(MonoTime start) const;
   void CountRead(std::string_view key, bool was_quick) const;
@@ -95,9 +98,11 @@ class ReadAhead final : public KvReader {
   std::map<std::string_view, Pages::iterator> by_from_;
   std::size_t bytes_ = 0;
   std::function<MonoTime()> clock_;
-  mutable std::uint64_t quick_reads_ = 0;  // of spans, since the last slow one
+  mutable std::uint32_t quick_span_reads_ = 0;  // since the last slow one
+  mutable std::uint32_t quick_row_reads_ = 0;
   bool avoids_disk_ = false;
   mutable bool has_failed_ = false;
+  mutable bool is_reading_past_ = false;  // the current try
   mutable std::vector<Request> missing_;
   mutable std::uint64_t rows_found_ = 0;
 };

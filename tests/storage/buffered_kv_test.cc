@@ -515,6 +515,32 @@ TEST(BufferedKv, ATryReadsSpansFromTheDiskOnlyWhileThatIsQuick) {
   EXPECT_FALSE(tries(Table::kChanges));
 }
 
+TEST(BufferedKv, OnlyAReadOfThePastLooksUpRowsOnTheDisk) {
+  CountingDisk disk;
+  ReadAhead reader(disk, kMiB);
+  MonoTime now;
+  Duration read_time;
+  reader.SetClock([&] { return now = now + read_time; });
+  const std::string change = TablePrefix(kSpace, Table::kChanges) + "e";
+  const std::string row = TablePrefix(kSpace, Table::kRow) + "e";
+  const auto tries_both = [&](Duration row_time) {
+    return reader.TryWithoutDisk([&] {
+      read_time = Duration();
+      reader.Get(change).IgnoreError();
+      read_time = row_time;
+      reader.Get(row).IgnoreError();
+    });
+  };
+  for (int i = 0; i < 16; ++i) EXPECT_TRUE(reader.Get(change).ok());
+  EXPECT_FALSE(tries_both(Duration()));
+  for (int i = 0; i < 16; ++i)
+    reader.Add({.from = row + "1", .to = row + "2", .was_quick = true}, 0);
+  EXPECT_TRUE(tries_both(Duration()));
+  EXPECT_FALSE(reader.TryWithoutDisk([&] { reader.Get(row).IgnoreError(); }));
+  EXPECT_TRUE(tries_both(Milliseconds(5)));
+  for (int i = 0; i < 20; ++i) EXPECT_FALSE(tries_both(Duration()));
+}
+
 TEST(BufferedKv, AScanDoesNotReadWhatALayerHasDropped) {
   CountingDisk disk;
   BufferedKv kv(disk, kMiB);
