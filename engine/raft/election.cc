@@ -260,6 +260,11 @@ bool Raft::StartPinnedTransfer(StepContext& context, NodeId target) {
   return true;
 }
 
+std::ptrdiff_t Raft::FailureRankOf(NodeId node) const {
+  const auto found = std::ranges::find(tried_successors_, node);
+  return found == tried_successors_.end() ? 0 : found - tried_successors_.begin() + 1;
+}
+
 NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const {
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
@@ -270,7 +275,7 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
     if (peer.node == leader.failed_target && context.now.mono < leader.failed_until) continue;
     const auto rank = [&](const Progress& one) {
       return std::tuple(!one.lacks_space, -static_cast<int>(context.peers.DiskOf(one.node)),
-                        one.match);
+                        -FailureRankOf(one.node), one.match);
     };
     if (best == nullptr || rank(*best) < rank(peer)) best = &peer;
   }
@@ -310,6 +315,10 @@ void Raft::DriveTransfer(StepContext& context) {
   leader.transfer->ordered = true;
   if (leader.transfer->pins) Send(context, target->node, TransferRequest{target->node});
   Send(context, leader.transfer->target, TimeoutNow{hard_.term});
+  std::erase_if(tried_successors_, [&](NodeId node) {
+    return node == target->node || !configuration().IsMember(node);
+  });
+  tried_successors_.push_back(target->node);
 }
 
 }  // namespace quorate

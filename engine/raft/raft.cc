@@ -350,6 +350,10 @@ void Raft::BecomeLeader(StepContext& context) {
   leader.barrier = Next(log_.last().index);
   if (context.space != Space::kEnough)
     leader.offer_at = context.now.mono + PauseBetweenOffers(context);
+  if (!tried_successors_.empty()) {
+    leader.failed_target = tried_successors_.back();
+    leader.failed_until = context.now.mono + PauseBetweenOffers(context);
+  }
   role_ = std::move(leader);
   SetLeader(context, self_);
   election_deadline_ = kNever;
@@ -370,6 +374,7 @@ void Raft::SetLeader(StepContext& context, NodeId leader) {
   if (leader_ == leader) return;
   if (leader != NodeId()) asks_since_ = kNever;
   if (leader != NodeId()) last_leader_ = leader;
+  if (leader != NodeId() && leader != self_) tried_successors_.clear();
   leader_ = leader;
   quorum_lacks_space_ = false;
   leader_changed_at_ = context.now.mono;

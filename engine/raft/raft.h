@@ -195,6 +195,8 @@ class Raft {
   bool StartTransfer(StepContext& context, NodeId target);
   // The same for an operator: the leadership that results is pinned, also if `target` is this node and leads already.
   bool StartPinnedTransfer(StepContext& context, NodeId target);
+  // Orders the targets of a transfer: 0 unless `node` has failed to take over, and the higher the more recently it has.
+  std::ptrdiff_t FailureRankOf(NodeId node) const;
   // Appends a configuration, or counts why not. kAreReady: who comes has caught up, and the replicas of an eventual era are ready
   // for the change, as whoever asks has found out.
   enum class Replicas : std::uint8_t { kMayDiffer, kAreReady };
@@ -479,6 +481,9 @@ class Raft {
   std::optional<LogLimit> limit_;    // for the next compaction
   bool quorum_lacks_space_ = false;  // as the leader has said
   Term pinned_term_;
+  // Told to campaign since another node was last seen to lead, the latest last. One that cannot win still ends this node's
+  // term, so the list outlasts the leadership.
+  std::vector<NodeId> tried_successors_;
 };
 
 // By number. One is some kilobytes: it stays where it is when others come and go.

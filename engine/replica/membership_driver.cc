@@ -20,9 +20,12 @@ void AddNoOpChange(const Configuration& now, ChangeConfiguration& change) {
     change.changes.push_back({ChangeKind::kAddVoter, now.incoming.front()});
 }
 
-// The remaining voter with the longest log. 0: none is reachable and ready.
+// The remaining voter with the longest log, of those that have not failed to take over. 0: none is reachable and ready.
 NodeId BestSuccessor(const ReplicaContext& context, const Raft& raft) {
   const Leader& leader = *raft.leadership();
+  const auto rank = [&](const Progress& peer) {
+    return std::pair(-raft.FailureRankOf(peer.node), peer.match);
+  };
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
     const bool may =
@@ -32,7 +35,7 @@ NodeId BestSuccessor(const ReplicaContext& context, const Raft& raft) {
         context.step.now.mono - peer.there_at() < context.step.options.election_timeout_max &&
         context.step.peers.SessionOf(peer.node) != LinkSession() &&
         (peer.node != leader.failed_target || leader.peers.size() == 1);
-    if (may && (best == nullptr || best->match < peer.match)) best = &peer;
+    if (may && (best == nullptr || rank(*best) < rank(peer))) best = &peer;
   }
   return best == nullptr ? NodeId() : best->node;
 }

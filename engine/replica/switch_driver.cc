@@ -82,7 +82,11 @@ std::optional<SwitchBlocker> AbsenteeBlocker(const Raft& raft) {
 void TransferToParticipant(ReplicaContext& context, Raft& raft) {
   SOMETIMES(true, "absentee.leads");
   if (context.step.now.mono < raft.leadership()->failed_until) return;
-  for (const NodeId voter : raft.configuration().incoming) {
+  const NodeSet& incoming = raft.configuration().incoming;
+  std::vector<NodeId> voters(incoming.begin(), incoming.end());
+  std::ranges::sort(voters, {},
+                    [&](NodeId voter) { return std::pair(raft.FailureRankOf(voter), voter); });
+  for (const NodeId voter : voters) {
     if (!Contains(raft.mode().absent, voter) && raft.StartTransfer(context.step, voter))
       return context.groups.Touch(raft.group());
   }

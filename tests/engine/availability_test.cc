@@ -119,6 +119,33 @@ TEST_F(Availability, ARemovalWaitsForAMemberThatHasJustFailedAndCanBeCancelled) 
   EXPECT_EQ(cluster_.raft(kB).configuration().incoming, (NodeSet{kA, kB, kC}));
 }
 
+// Nodes 2 and 3 reach only node 1, so as targets they end its term but cannot win.
+TEST(FailedTransfer, IsRememberedInTheNextTerm) {
+  Cluster cluster(5);
+  cluster.Run(Seconds(3));
+  cluster.Feed(kA, TransferLeadership{kDefaultNamespace, kA});
+  cluster.Run(Seconds(1));
+  for (const NodeId isolated : {kB, kC}) {
+    for (const NodeId other : {kB, kC, NodeId(4), NodeId(5)}) {
+      cluster.Cut(isolated, other);
+      cluster.Cut(other, isolated);
+    }
+  }
+  // Until the last transfer, only node 1 can win an election.
+  cluster.Cut(NodeId(4), NodeId(5));
+  cluster.Cut(NodeId(5), NodeId(4));
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    cluster.Feed(kA, TransferLeadership{kDefaultNamespace, NodeId()});
+    cluster.Run(Seconds(3));
+    ASSERT_TRUE(cluster.raft(kA).leads());
+  }
+  cluster.Heal();
+  cluster.Feed(kA, TransferLeadership{kDefaultNamespace, NodeId()});
+  cluster.Run(Seconds(1));
+  EXPECT_EQ(cluster.LeaderOf(), NodeId(4));
+  EXPECT_EQ(cluster.raft(kA).FailureRankOf(kB), 0);
+}
+
 TEST_F(Availability, OfTwoRemovedVotersTheDeadOneLeavesFirst) {
   const CreateNamespace carts{"carts", Mode::kEventual};
   OutcomeOf(cluster_.Ask(kB, RequestKind::kCatalogue, kSystemGroup, EncodeCatalogueCommand(carts)));
