@@ -1,6 +1,7 @@
 #include "sim/check/request_results.h"
 
 #include <algorithm>
+#include <span>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -52,6 +53,21 @@ void ForgetVersion(Index serial, TxnResult& result) {
 
 TxnClock StartOf(const service::Result& result) {
   return {result.started_ms, result.clock.offset_ms};
+}
+
+// Start times before, between and after the absolute expiry times of a transaction's puts.
+void AddDistinctStarts(const Txn& txn, std::int64_t offset_ms, std::vector<std::uint64_t>& starts) {
+  starts.insert(starts.end(), {0, std::numeric_limits<std::int64_t>::max()});
+  for (const auto branch :
+       {std::span<const TxnOp>(txn.then), std::span<const TxnOp>(txn.otherwise)}) {
+    for (const TxnOp& op : branch) {
+      const auto* const put = std::get_if<PutOp>(&op);
+      if (put == nullptr || !put->ttl.has_time()) continue;
+      const std::int64_t offset = put->ttl.kind == Ttl::Kind::kUnixTime ? offset_ms : 0;
+      starts.push_back(static_cast<std::uint64_t>(put->ttl.ms) +
+                       static_cast<std::uint64_t>(offset));
+    }
+  }
 }
 
 KeyWrite AsKeyWrite(const std::string& key, const std::optional<ModelRow>& row) {
@@ -223,7 +239,7 @@ std::optional<SerialPoint> ResultCheck::StrongTxn(const Case& c, const Reference
     // An older command has no clock. Whether its expiry time had passed was decided by the attempt that was logged.
     std::vector<std::uint64_t> starts = {c.result.started_ms};
     if (c.submitted.has_other_attempts && !c.shape.has_relative_ttl)
-      starts.insert(starts.end(), {0, std::numeric_limits<std::int64_t>::max()});
+      AddDistinctStarts(c.txn, c.result.clock.offset_ms, starts);
     service::Result attempt = c.result;
     const Case of_attempt{c.submitted, attempt, c.txn, c.shape};
     for (const std::uint64_t start : starts) {
