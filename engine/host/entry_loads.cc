@@ -14,6 +14,14 @@ constexpr std::uint64_t kExaminedKeysPerRow = 4;
 constexpr std::uint64_t kMaxKeysExaminedAtAppend = 2048;
 constexpr std::uint64_t kCacheBytesPerRow = 128;  // besides its key and value
 
+// While late writes are expected, such entries are applied in several batches, which start their own loads.
+bool IsLargeAppend(const AppendEntries& append) {
+  constexpr std::size_t kMaxExaminedBytes = 128 << 10;
+  std::size_t bytes = 0;
+  for (const Entry& entry : append.entries) bytes += entry.payload.size();
+  return append.entries.size() > 1 && bytes > kMaxExaminedBytes;
+}
+
 }  // namespace
 
 EntryLoads::Namespace* EntryLoads::Find(const StateMachine* machine) {
@@ -66,8 +74,13 @@ std::uint64_t EntryLoads::LoadBefore(const LogLoads& log, std::uint64_t end) {
 }
 
 void EntryLoads::OnAppended(const StateMachine* machine, const AppendEntries& append) {
-  if (Namespace* const state = Find(machine))
-    Record(state->raft, {append.first.value(), Examine<Entry>(*machine, *state, append.entries)});
+  Namespace* const state = Find(machine);
+  if (state == nullptr) return;
+  if (machine->meta().late.is_open() && IsLargeAppend(append)) {
+    state->raft.first_appended = append.first.value() + append.entries.size();
+    return;
+  }
+  Record(state->raft, {append.first.value(), Examine<Entry>(*machine, *state, append.entries)});
 }
 
 void EntryLoads::OnAppended(const StateMachine* machine, const AppendOrigin& append) {

@@ -12,6 +12,9 @@ namespace {
 
 // More than this may still be waiting for a busy link, where a second copy would add to the delay.
 constexpr std::size_t kCheapToResendBytes = 16 << 10;
+// Of a batch while late writes are expected: a returning node catches up, and each delete also writes a marker.
+// It does not limit reads of the log, because each of those waits for a sync.
+constexpr std::size_t kMaxOpenEraApplyBytes = 16 << 10;
 
 }  // namespace
 
@@ -483,6 +486,7 @@ void Raft::EmitApply(StepContext& context) {
     const Entry& entry = log_.At(at);
     bytes += CostOf(entry);
     if (!entries.empty() && bytes > context.options.max_apply_bytes) break;
+    if (!entries.empty() && bytes > kMaxOpenEraApplyBytes && late().is_open()) break;
     entries.push_back(entry);
   }
   EmitApplyOf(context, std::move(entries));
