@@ -68,14 +68,14 @@ void LateApplier::EndEntry() {
   deletes = {.is_recording = is_open};
 }
 
-// A branch cursor is how a restored node learns that its fallback writes are listed.
+// The cursors tell a restored node which of its eventual writes are new, and that its fallback writes are listed.
 void LateApplier::ForgetClosedEras() {
   const auto is_branch = [](const LateCursor& cursor) { return cursor.branch != NodeId(); };
   std::size_t kept = 0;
   for (auto era = state_.eras.end(); era != state_.eras.begin();) {
     --era;
     if (!era->debtors.empty() || era->era == meta_.mode.era) continue;
-    const bool is_needed = IsStrongEra(era->era) && std::ranges::any_of(era->cursors, is_branch);
+    const bool is_needed = !IsStrongEra(era->era) || std::ranges::any_of(era->cursors, is_branch);
     if (!is_needed || ++kept > LateState::kMaxEras) era = state_.eras.erase(era);
   }
 }
@@ -158,8 +158,8 @@ LateStatus LateApplier::Run(const ClearLateList& clear) {
 // ---- late writes -----------------------------------------------------------------------------------------------
 
 LateStatus LateApplier::Run(const LateWrites& late) {
-  const bool may_list =
-      late.branch != NodeId() && late.era <= meta_.mode.era && IsStrongEra(late.era);
+  const bool may_list = late.branch != NodeId() && late.era <= meta_.mode.era &&
+                        (IsStrongEra(late.era) || state_.Find(late.era) != nullptr);
   if (!state_.IsOpen(late.era) && !may_list) return LateStatus::kNotOpen;
   const LateEra* const era = state_.Find(late.era);
   const OriginPlace cursor =

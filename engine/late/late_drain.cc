@@ -21,13 +21,22 @@ OriginPlace AppliedCursor(const Raft& raft, const LateLogId& id, NodeId branch) 
   return era == nullptr ? OriginPlace() : era->CursorOf(id.origin, branch);
 }
 
+bool IsOwnLateLog(const ReplicaContext& context, const LateLogId& id) {
+  const auto origin = context.catalogue.origins().find(id.origin);
+  return origin != context.catalogue.origins().end() && origin->second.node == context.self();
+}
+
+// Every debtor of a closed era has drained its logs, so only an old copy of a disk has an own log that ends elsewhere.
+bool HasWrittenSinceClose(const ReplicaContext& context, const LateLogId& id,
+                          const OriginPlace& last) {
+  const LateEra* const era = context.groups.at(id.group).late().Find(id.era);
+  return era != nullptr && IsOwnLateLog(context, id) && last != era->CursorOf(id.origin);
+}
+
 // A copy of another node's log may simply be short. A node's own log is short only on an old copy of its disk.
 bool EndsBeforeCursor(const ReplicaContext& context, const LateLogId& id, const OriginPlace& last,
                       const OriginPlace& cursor) {
-  const auto origin = context.catalogue.origins().find(id.origin);
-  const bool is_own =
-      origin != context.catalogue.origins().end() && origin->second.node == context.self();
-  return !is_own && last.seq < cursor.seq && last.stamp < cursor.stamp;
+  return !IsOwnLateLog(context, id) && last.seq < cursor.seq && last.stamp < cursor.stamp;
 }
 
 const LateEra* OldestDebt(const Raft& raft) {
@@ -104,7 +113,8 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
   const bool is_fallback = IsFallbackLog(raft, id);
   const bool is_open = raft.late().IsOpen(id.era);
   context.late.SetChecked(id, true);
-  if (!is_fallback && !is_open) context.late.SetDecided(id, last);
+  if (!is_fallback && !is_open && !HasWrittenSinceClose(context, id, last))
+    context.late.SetDecided(id, last);
   if (late.pending() == 0) return;
 
   Cursor& cursor = drain.cursors[id];
@@ -199,10 +209,10 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
     }
   }
   if (window.next && window.next->end.seq <= late.log.durable()) {
-    // Another holder may have the lost entries, so the shared cursor must not pass them.
+    // Another holder may have the lost entries, so the shared cursor must not pass them. That of a closed era is final.
     Cursor& cursor = drain.cursors.at(window.id);
-    const bool needs_branch =
-        window.next->lost > 0 && cursor.branch == NodeId() && !IsFallbackLog(raft, window.id);
+    const bool needs_branch = (window.next->lost > 0 || !raft.late().IsOpen(window.id.era)) &&
+                              cursor.branch == NodeId() && !IsFallbackLog(raft, window.id);
     if (!needs_branch || window.sent.empty()) {
       if (needs_branch) cursor = {context.self(), OriginPlace()};
       SendPage(context, raft, drain, *std::move(window.next));

@@ -112,7 +112,7 @@ LateStatus LateModel::Run(const Context& context, const SetFallback& set) {
   if (set.policy.is_allowed) {
     if (context.mode.mode == Mode::kEventual) return LateStatus::kNotStrong;
     if (context.has_history) return LateStatus::kHasHistory;
-    if (IsFull(era)) return LateStatus::kFull;
+    if (IsFull()) return LateStatus::kFull;
     if (!now_.is_open()) floor_ = {era, context.index.value(), 0};
     fallback_eras_.insert(era);
     events_.push_back({Event::Kind::kAllowed, context.index, era});
@@ -148,8 +148,8 @@ void LateModel::AddRecord(Index index, const Version& made, const KeyWrite& writ
 // ---- late writes ---------------------------------------------------------------------------------------
 
 LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
-  if (!now_.IsOpen(late.era) && (late.branch == NodeId() || !fallback_eras_.contains(late.era)))
-    return LateStatus::kNotOpen;
+  const bool was_open = owed_since_.contains(late.era);
+  if (!now_.IsOpen(late.era) && (late.branch == NodeId() || !was_open)) return LateStatus::kNotOpen;
   if (late.follows != cursors_[{late.era, late.origin}].by_branch[late.branch])
     return LateStatus::kChanged;
   std::vector<OriginPlace> places = {late.follows};
@@ -230,11 +230,10 @@ bool LateModel::HadSeen(const Version& made, const EventualWrite& write,
 
 // ---- questions -----------------------------------------------------------------------------------------
 
-bool LateModel::IsFull(std::uint32_t era) const {
+bool LateModel::IsFull() const {
   std::set<std::uint32_t> eras;
   for (const auto& debt : now_.debts) eras.insert(debt.first);
-  if (fallback_eras_.contains(era)) eras.insert(era);
-  return eras.size() > LateState::kMaxEras;
+  return eras.size() >= LateState::kMaxEras;
 }
 
 bool LateModel::HasEntryBetween(Index after, Index upto) const {

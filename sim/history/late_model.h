@@ -77,7 +77,7 @@ class LateModel {
   // ---- questions
   const Summary& now() const { return now_; }
   const Summary& At(Index index) const { return std::prev(summaries_.upper_bound(index))->second; }
-  bool IsFull(std::uint32_t era) const;
+  bool IsFull() const;
   const std::vector<Event>& events() const { return events_; }
   // Whether an entry in (after, upto] concerns late writes.
   bool HasEntryBetween(Index after, Index upto) const;

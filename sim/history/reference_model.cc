@@ -236,7 +236,7 @@ EntryEffect ReferenceModel::DecideSwitch(Index index, std::string_view payload) 
           asked <= now && now <= asked + 3 ? SwitchStatus::kSwitched : SwitchStatus::kOtherEpoch;
     } else if (asked == now && !wanted->absent.empty() && history_.now().is_configured) {
       told.status = SwitchStatus::kHasHistory;
-    } else if (asked == now && !wanted->absent.empty() && late_->IsFull(mode_.era)) {
+    } else if (asked == now && !wanted->absent.empty() && late_->IsFull()) {
       told.status = SwitchStatus::kLateListFull;
     } else if (asked == now) {
       told.status = SwitchStatus::kUnderWay;

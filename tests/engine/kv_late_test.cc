@@ -357,6 +357,22 @@ TEST(LateCursors, ABranchListsTheFallbackWritesOfAClosedEra) {
   EXPECT_EQ(store.Summary(), "-, restored unordered");
 }
 
+TEST(LateCursors, ABranchListsTheEventualWritesOfTheLatestClosedEras) {
+  Store store;
+  for (std::uint32_t i = 0; i <= LateState::kMaxEras; ++i) {
+    store.ToEventual();
+    store.ToStrong({kAbsentee});
+    store.Settle(2 * i + 1);
+  }
+  for (const std::uint32_t era : {1U, 3U}) {
+    LateWrites page = store.Page(era, 3, {EntryOf(30, PutOf("k", "restored"))});
+    EXPECT_EQ(store.Run(page), LateStatus::kNotOpen);
+    page.branch = kAbsentee;
+    EXPECT_EQ(store.Run(page), era == 1 ? LateStatus::kNotOpen : LateStatus::kDone);
+  }
+  EXPECT_EQ(store.Summary(), "-, restored unordered");
+}
+
 TEST(LateCursors, StopOnceAPageHasDisplacedMuch) {
   const std::string large(LateApplier::kMaxDisplacedBytes + 1, 'v');
   Switched store(PutOf("large", large));

@@ -73,7 +73,8 @@ class DrainBed {
     }
     const auto& writes = std::get<LateWrites>(entry);
     LateEra& era = *state.Find(writes.era);
-    if (era.CursorOf(writes.origin, writes.branch) == writes.follows) {
+    if (era.CursorOf(writes.origin, writes.branch) == writes.follows &&
+        (state.IsOpen(writes.era) || writes.branch != NodeId())) {
       for (const OriginEntry& one : writes.entries) decided.push_back(one.stamp.value());
       state.lost += writes.lost;
       era.SetCursor(writes.origin, writes.end, writes.branch);
@@ -309,6 +310,53 @@ TEST(LateDrainStep, SubmitsAllOfAnOldDiskWhateverItsLengthAndClock) {
       EXPECT_EQ(bed.decided, branch);
       EXPECT_EQ(bed.Pending().entries, 0U);
     }
+  }
+}
+
+TEST(LateDrainStep, SubmitsWhatAnOldDiskHasWrittenInAClosedEventualEra) {
+  for (const auto& [held, submitted] :
+       std::vector<std::pair<DrainStamps, DrainStamps>>{{{1, 20}, {}},
+                                                        {{1, 20, 30, 31, 32, 33}, {30, 31, 32, 33}},
+                                                        {{2}, {2}},
+                                                        {{1, 30}, {1, 30}},
+                                                        {{1, 30, 31, 32}, {1, 30, 31, 32}}}) {
+    DrainBed bed;
+    bed.state.eras.front().debtors.clear();
+    bed.Decided(DrainBed::kEnded, {1, 20});
+    bed.Hold(DrainBed::kEnded, held);
+    bed.Hold(DrainBed::kCopy, {40});
+    bed.Boot();
+    if (!bed.proposed.empty()) bed.ApplyNext();
+    bed.Boot();
+    bed.ApplyAll();
+    EXPECT_EQ(bed.decided, submitted);
+    bed.Flush();
+    EXPECT_EQ(bed.deletions.size(), 1U);
+  }
+}
+
+TEST(LateDrainStep, ContinuesAsABranchIfAnotherDebtorClosesTheEra) {
+  DrainBed bed;
+  bed.Hold(DrainBed::kEnded, StampsBetween(1, 9));
+  bed.Boot();
+  bed.ApplyNext();
+  bed.state.eras.front().debtors.clear();
+  bed.ApplyAll();
+  bed.Pass(bed.options.resend);
+  bed.ApplyAll();
+  EXPECT_EQ(bed.decided, StampsBetween(1, 9));
+}
+
+TEST(LateDrainStep, CatchesUpInSmallBatchesWhileAnEraIsOpen) {
+  for (const bool is_open : {false, true}) {
+    Recovered recovered = ReplicaFixture::Fresh(3);
+    if (is_open) recovered.groups.front().late.eras = {{0, Index(1), {NodeId(3)}}};
+    ReplicaFixture node(recovered, ReplicaFixture::DefaultOptions());
+    AppendRequest append = node.Append(Term(1), {}, std::vector(10, Term(1)), Index(10));
+    for (Entry& entry : append.entries) entry.payload = Payload(std::string(6000, 'c'));
+    const std::vector<Apply> applies = ReplicaFixture::All<Apply>(node.From(2, append));
+    ASSERT_EQ(applies.size(), 1U);
+    EXPECT_EQ(applies.front().entries.size(), is_open ? 2U : 10U);
   }
 }
 
