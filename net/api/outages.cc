@@ -16,19 +16,33 @@ Error FallbackModeError() {
           "not applied: fallback is for strong namespaces; an eventual one needs no quorum"};
 }
 
-Error LateListFullError() { return NotAppliedError(RefusalText(SwitchStatus::kLateListFull)); }
+// One status stands for both limits of `LateState::is_full`.
+Error LateLimitError(const NodeContext& node, GroupId group) {
+  const LateSummary late = node.view.LateOf(group);
+  if (late.list_bytes > LateState::kMaxListBytes || late.owed_by.empty())
+    return NotAppliedError(RefusalText(SwitchStatus::kLateListFull));
+  return GenericError(absl::StrCat("not applied: late writes of ", LateState::kMaxEras,
+                                   " eras are still owed, which is the limit; bring back node ",
+                                   NodeIdsText(late.owed_by), ", or remove it with --lost"));
+}
 
-std::optional<Error> PolicyError(LateStatus status) {
+Error SwitchRefusalError(const NodeContext& node, GroupId group, SwitchStatus status) {
+  return status == SwitchStatus::kLateListFull ? LateLimitError(node, group)
+                                               : NotAppliedError(RefusalText(status));
+}
+
+std::optional<Error> PolicyError(const NodeContext& node, GroupId group, LateStatus status) {
   if (status == LateStatus::kDone) return std::nullopt;
   if (status == LateStatus::kNotStrong) return FallbackModeError();
-  if (status == LateStatus::kFull) return LateListFullError();
+  if (status == LateStatus::kFull) return LateLimitError(node, group);
   if (status == LateStatus::kHasHistory)
     return NotAppliedError("a namespace with a history cannot allow fallback");
   return Error(ErrorCode::kTryAgain,
                "CONTENTION: not applied: fallback was changed concurrently; check it and retry");
 }
 
-std::optional<Error> ObstacleError(const NodeContext& node, FallbackObstacle obstacle) {
+std::optional<Error> ObstacleError(const NodeContext& node, GroupId group,
+                                   FallbackObstacle obstacle) {
   const std::string self = absl::StrCat("not applied: node ", node.view.self().value());
   switch (obstacle) {
     case FallbackObstacle::kNone:
@@ -47,7 +61,7 @@ std::optional<Error> ObstacleError(const NodeContext& node, FallbackObstacle obs
     case FallbackObstacle::kEarlierWrites:
       return GenericError(self + " holds late writes of an earlier outage; restore the quorum");
     case FallbackObstacle::kListFull:
-      return LateListFullError();
+      return LateLimitError(node, group);
   }
   UNREACHABLE("an obstacle is in the list");
 }
@@ -56,15 +70,17 @@ std::optional<Error> FallbackError(const NodeContext& node, const FallbackOrder&
                                    const service::Result& result) {
   if (std::optional<Error> error = ResultError(node, result)) return error;
   if (const auto* const obstacle = std::get_if<FallbackObstacle>(&result.body))
-    return ObstacleError(node, *obstacle);
+    return ObstacleError(node, order.group, *obstacle);
   if (const auto* const reply = std::get_if<LateReply>(&result.body))
-    return PolicyError(reply->status);
+    return PolicyError(node, order.group, reply->status);
   const auto& seen = std::get<Inspection>(result.body);
   if (seen.leader == NodeId()) return RefusalError(node, order.group, Refusal::kNoLeader);
   if (order.action == FallbackAction::kDeny) return std::nullopt;
   if (seen.outlook.now.mode != Mode::kStrong) return FallbackModeError();
-  if (seen.outlook.guards.has_history) return PolicyError(LateStatus::kHasHistory);
-  return PolicyError(seen.outlook.guards.is_late_list_full ? LateStatus::kFull : LateStatus::kDone);
+  if (seen.outlook.guards.has_history)
+    return PolicyError(node, order.group, LateStatus::kHasHistory);
+  return PolicyError(node, order.group,
+                     seen.outlook.guards.is_late_list_full ? LateStatus::kFull : LateStatus::kDone);
 }
 
 std::string FallbackWarningOf(FallbackAction action) {
@@ -95,10 +111,11 @@ std::optional<Error> SwitchOptionsError(const NodeContext& node,
 
 Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request) {
   return {request,
-          [](const NodeContext& node, const service::Result& result) -> Expected<SwitchReply> {
+          [group = request.group](const NodeContext& node,
+                                  const service::Result& result) -> Expected<SwitchReply> {
             Expected<SwitchReply> reply = BodyOf<SwitchReply>(node, result);
             if (!reply.ok() || !IsRefusal(reply->status)) return reply;
-            return NotAppliedError(RefusalText(reply->status));
+            return SwitchRefusalError(node, group, reply->status);
           }};
 }
 
@@ -109,7 +126,7 @@ Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
     if (!seen.ok() || seen->leader == NodeId()) return seen;
     const bool force = request.force && node.view.cluster_version() >= kClusterVersion6;
     if (const auto refusal = WhyRefused({request.mode, 0, request.absent, force}, seen->outlook))
-      return NotAppliedError(RefusalText(*refusal));
+      return SwitchRefusalError(node, request.group, *refusal);
     return Without(*seen, request.absent);
   };
   return {service::InspectNamespace{request.group}, finish};
