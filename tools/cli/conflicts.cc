@@ -94,6 +94,9 @@ int ListLateWrites(const Asking& asking, const std::string& name, LateListAction
   const std::string mark = std::to_string(listed);
   if (action != LateListAction::kShow) Ask(connection, {"NS.LATE.CLEAR", name, mark, "CHECK"});
   const std::uint64_t printed = PrintLatePages(connection, name, first, form);
+  if (FieldOf(first, "missing").parts.size() >= FieldOf(first, "members").parts.size())
+    std::fputs("warning: no majority of the members replied, so the list may be out of date\n",
+               stderr);
   if (action == LateListAction::kShow) return kDone;
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
     throw Failure(kNoOutput, "cannot write the late list, so it is not cleared");
