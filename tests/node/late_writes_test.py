@@ -5,7 +5,10 @@ usage: late_writes_test.py QUORATE QUORATE_NODE
 """
 import hashlib
 import json
+import os
 import pathlib
+import shutil
+import signal
 import subprocess
 import sys
 import unittest
@@ -165,6 +168,42 @@ class LateWritesTest(unittest.TestCase):
         self.wait_for_alarms(1)
         self.cli('ns mode carts eventual')
 
+    def test_too_many_eras_with_debts_are_refused_with_the_reason(self):
+        self.start(carts='eventual')
+        self.cluster.kill(3)
+        one, why = self.client(1), '16 eras are still owed, which is the limit; bring back node 3'
+        for _ in range(16):
+            one.retry('NS.MODE', 'carts', 'eventual', 'FORCE')
+            wait_until(lambda: one('NS.MODE', 'carts', 'strong', 'WITHOUT', 3) == 'OK', 'carts is strong')
+        for line in 'fallback carts allow', 'mode carts strong --without 3':
+            for options in '--check', '':
+                self.cli(f'ns {line} {options}', why, 1)
+            one.retry('NS.MODE', 'carts', 'eventual', 'FORCE')
+        self.cluster.start(NODE, 3)
+        self.cli('ns mode carts strong --without 3 --check', 'nothing blocks it')
+
+    def test_an_old_copy_of_a_disk_lists_its_writes_after_the_debt_is_settled(self):
+        self.start(carts='eventual')
+        self.client(3, 'carts').retry('KV.PUT', 'before', 'copy', 'W', 'all')
+        self.partition(3)
+        self.switch_without_3()
+        process = self.cluster.processes[3]
+        process.send_signal(signal.SIGSTOP)  # peers refuse a copy from an earlier boot
+        os.waitpid(process.pid, os.WUNTRACED)
+        shutil.copytree(self.cluster.data(3), self.directory / 'copy')
+        process.send_signal(signal.SIGCONT)
+        self.partition()
+        self.wait_for_events(1, 'late.settled')
+        self.partition(3)
+        self.cluster.kill(3)
+        shutil.rmtree(self.cluster.data(3))
+        (self.directory / 'copy').rename(self.cluster.data(3))
+        self.cluster.start(NODE, 3)
+        self.client(3, 'carts').retry('SET', 'after', 'restore')
+        self.partition()
+        self.assertRegex(self.cli('ns conflicts carts --late', 'restore'), 'after .* unordered +restore')
+        self.assertEqual(self.client(3, 'carts').rows(), {'before': 'copy'})
+
     def test_a_lost_majority_leaves_the_fallback_writes_to_a_forced_cluster(self):
         self.start(orders='strong')
         self.allow_fallback('orders')
@@ -232,6 +271,7 @@ class LateWritesTest(unittest.TestCase):
         self.assertTrue(api.kv.Put(key=b'k', value=b'grpc').header.fallback)
         self.assertEqual(failure(api.kv.Get, key=b'k', require_mode='STRONG')[1], 'CLUSTERDOWN')
         self.cli('get k', 'grpc')
+        self.cli('ns conflicts default --late', 'the list may be out of date')
         self.cli('get k --user any@default~strong --ns default', 'CLUSTERDOWN', 1)
         self.assertRegex(self.client(1)('BACKUP.OPEN'), '^CLUSTERDOWN')
 
