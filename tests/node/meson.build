@@ -66,6 +66,7 @@ python_tests = {
   'io_errors_test': [quorate_node, hung_disk],
   'lag_and_switch_test': [quorate, quorate_node, hung_disk],
   'late_deletes_test': [quorate_node],
+  'late_fixture_test': [quorate_node],
   'late_recovery_test': [quorate_node],
   'login_test': [quorate_node],
   'monitoring_test': [quorate_node],
