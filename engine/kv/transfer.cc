@@ -255,6 +255,8 @@ absl::StatusOr<StateMachine::Chunk> StateMachine::ReadChunk(const MapReader& pin
   std::string bytes(kCrcBytes, '\0');
   Encoder encoder(bytes);
   const std::size_t full = kCrcBytes + std::clamp<std::size_t>(max_bytes, 1, kMostChunkBytes);
+  // Delete markers are so small that a full chunk of them would hold the event loop.
+  std::size_t late_rows_left = 2048;
   bool stopped = false;
   while (position.at < kOrder.size() && !stopped) {
     const Table table = kOrder[position.at];
@@ -263,11 +265,12 @@ absl::StatusOr<StateMachine::Chunk> StateMachine::ReadChunk(const MapReader& pin
       return pinned.Scan(table, begin, std::nullopt, {.rows = 256, .bytes = room});
     };
     const auto take = [&](const MapRow& row) -> absl::StatusOr<ScanStep> {
-      if (bytes.size() >= full) {
+      if (bytes.size() >= full || late_rows_left == 0) {
         position.from = row.key;
         stopped = true;
         return ScanStep::kStop;
       }
+      if (table == Table::kLate) --late_rows_left;
       encoder.U8(static_cast<std::uint8_t>(table));
       encoder.Bytes(row.key);
       encoder.Bytes(row.value);
