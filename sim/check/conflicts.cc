@@ -34,10 +34,14 @@ void ConflictCheck::OnBoot(NodeId node) {
   if (!processes_.insert_or_assign(node, Process()).second) has_restarted_ = true;
 }
 
-void ConflictCheck::OnWrite(NodeId node, GroupId group, std::span<const MapChange> changes) {
+void ConflictCheck::OnWrite(NodeId node, const MapSpace& space,
+                            std::span<const MapChange> changes) {
+  const GroupId group = space.group;
   for (const MapChange& change : changes) {
     if (change.table != Table::kLost || change.key.empty()) continue;
-    std::set<std::string>& own = processes_[node].positions[group];
+    Process& process = processes_[node];
+    std::set<std::string>& own =
+        process.rebuilt.contains(space) ? process.rebuilt.at(space) : process.positions[group];
     if (!change.value) {
       own.erase(change.key);
     } else if (own.insert(change.key).second) {
@@ -72,9 +76,12 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
   });
 }
 
-void ConflictCheck::OnStateReplaced(NodeId node, GroupId group,
+void ConflictCheck::OnStateReplaced(NodeId node, const MapSpace& space,
                                     const std::map<std::string_view, std::string_view>& stored) {
   Process& process = processes_[node];
+  const GroupId group = space.group;
+  if (auto rebuilt = process.rebuilt.extract(space))
+    process.positions[group].merge(rebuilt.mapped());
   if (process.has_fault || !process.positions.contains(group)) return;
   const bool keeps_all = std::ranges::all_of(
       process.positions[group], [&](const std::string& one) { return stored.contains(one); });

@@ -22,10 +22,14 @@ class ConflictCheck {
   void OnBoot(NodeId node);
   // Until its next boot, it may lose its records.
   void OnStateFault(NodeId node) { processes_[node].has_fault = true; }
-  void OnWrite(NodeId node, GroupId group, std::span<const MapChange> changes);
+  // The records of a state that is being rebuilt are the node's only if it installs that state.
+  void OnRebuild(NodeId node, const MapSpace& space) {
+    processes_[node].rebuilt.try_emplace(space);
+  }
+  void OnWrite(NodeId node, const MapSpace& space, std::span<const MapChange> changes);
   void OnMerged(EraId era, const VersionVector& merged) { merged_[era] = merged; }
   // `stored`: the new state's Table::kLost.
-  void OnStateReplaced(NodeId node, GroupId group,
+  void OnStateReplaced(NodeId node, const MapSpace& space,
                        const std::map<std::string_view, std::string_view>& stored);
   void OnEnd();
 
@@ -33,6 +37,7 @@ class ConflictCheck {
   struct Process {
     bool has_fault = false;
     std::map<GroupId, std::set<std::string>> positions = {};
+    std::map<MapSpace, std::set<std::string>> rebuilt = {};
   };
 
   void CheckRecord(NodeId node, GroupId group, const MapChange& change);

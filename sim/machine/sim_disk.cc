@@ -652,8 +652,7 @@ absl::Status SimMap::Write(const MapSpace& space, std::span<const MapChange> cha
   if (disk_.MapWriteFails()) disk_.map.FailNextWrite(Injected("injected: map write failed"));
   absl::Status written = store_.Write(space, changes);
   if (written.ok())
-    shared_.Watch(
-        [&](Invariants& watch) { watch.conflicts().OnWrite(node_, space.group, changes); });
+    shared_.Watch([&](Invariants& watch) { watch.conflicts().OnWrite(node_, space, changes); });
   return written;
 }
 

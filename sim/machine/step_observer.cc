@@ -41,6 +41,14 @@ void NoteCleanup(Shared& shared, const Apply& apply) {
   });
 }
 
+void NoteRebuilds(ConflictCheck& conflicts, NodeId node, const Effects& effects) {
+  for (const Effect& effect : effects) {
+    const auto* const step = std::get_if<RebuildStep>(&effect);
+    if (step != nullptr && std::holds_alternative<rebuild::Merge>(step->operation))
+      conflicts.OnRebuild(node, {step->group, step->generation});
+  }
+}
+
 // It bypasses the node's reads, which would draw faults.
 std::map<std::string_view, std::string_view> RowsOnDisk(const MemKv& map, const MapSpace& space,
                                                         Table table) {
@@ -132,6 +140,7 @@ void StepObserver::AfterStep(const Input& input) {
         replica.clock().verified() ? std::optional(replica.clock().DateAt(now)) : std::nullopt);
     watch.eras().OnDate(id_, replica.clock().DateAt(now), now.mono);
     watch.OnStep(id_, replica, &input, effects);
+    NoteRebuilds(watch.conflicts(), id_, effects);
     // A replay after a loss may restore a healthy state that a majority no longer has.
     if (!watch.eras().HasLostMap(id_))
       CheckDiscarded(shared_.verdicts, replica, hardware_.disk.map);
@@ -175,7 +184,7 @@ void StepObserver::AfterWorkStep(const Input& result) {
       ReportMerged(to->group);
     shared_.Watch([&](Invariants& watch) {
       watch.conflicts().OnStateReplaced(
-          id_, to->group,
+          id_, {to->group, to->generation},
           RowsOnDisk(hardware_.disk.map, {to->group, to->generation}, Table::kLost));
     });
   }

@@ -64,7 +64,7 @@ class ConcurrentPutChecks : public ::testing::Test {
   }
   void RecordLoss(const Version& loser) {
     const MapChange change{Table::kLost, TombstoneKey(loser, "k"), StoredRow(kWinner, "")};
-    conflicts.OnWrite(kA, kCarts, std::span(&change, 1));
+    conflicts.OnWrite(kA, {kCarts, Generation(1)}, std::span(&change, 1));
   }
 
   Verdicts verdicts;
@@ -103,9 +103,18 @@ TEST_F(ConcurrentPutChecks, ALostWriteMustBeRecorded) {
 TEST_F(ConcurrentPutChecks, ASnapshotMustKeepTheConflicts) {
   RecordLoss(kLoser);
   const std::string position = TombstoneKey(kLoser, "k");
-  conflicts.OnStateReplaced(kA, kCarts, {{position, ""}});
+  conflicts.OnStateReplaced(kA, {kCarts, Generation(2)}, {{position, ""}});
   EXPECT_EQ(FirstViolation(verdicts), "");
-  conflicts.OnStateReplaced(kA, kCarts, {});
+  conflicts.OnStateReplaced(kA, {kCarts, Generation(2)}, {});
+  EXPECT_EQ(FirstViolation(verdicts), "CONFLICT-2");
+}
+
+TEST_F(ConcurrentPutChecks, ARebuiltStateMustKeepItsConflictsOnlyIfItIsInstalled) {
+  conflicts.OnRebuild(kA, {kCarts, Generation(1)});
+  RecordLoss(kLoser);
+  conflicts.OnStateReplaced(kA, {kCarts, Generation(2)}, {});
+  EXPECT_EQ(FirstViolation(verdicts), "");
+  conflicts.OnStateReplaced(kA, {kCarts, Generation(1)}, {});
   EXPECT_EQ(FirstViolation(verdicts), "CONFLICT-2");
 }
 
