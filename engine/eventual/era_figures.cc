@@ -43,7 +43,8 @@ std::vector<MemberProgress> Era::ProgressOfPeers() const {
 std::size_t Era::HoldersOf(const VersionVector& seen) const {
   // After a restore, a peer may hold other entries with the same sequence numbers.
   const auto holds_own_branch = [&](const Peer& peer) {
-    if (EndsAtUnprovenTip(peer.tips, peer.have, own_, logs_.at(own_))) return false;
+    if (!peer.has_reported || EndsAtUnprovenTip(peer.tips, peer.have, own_, logs_.at(own_)))
+      return false;
     if (restored_origin_ == OriginId() || seen.Of(restored_origin_) == OriginSeq()) return true;
     return IsAdopted(restored_origin_)
                ? peer.have.Holds(republished_)

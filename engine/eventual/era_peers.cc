@@ -12,6 +12,17 @@ namespace {
 
 constexpr int kNoticesBetween = 16;  // at most, while nothing changes
 
+// As `Peer::tips_at`: the peer cannot tell from a vector which branch of its origin this node holds (unproven_tip.h).
+constexpr MonoTime kTipsInEveryReport{};
+
+// `writers` starts with one origin for each voter, in their order. 0: it is none of those.
+NodeId VoterWithOrigin(const EraContext& context, OriginId origin) {
+  for (std::size_t i = 0; i < std::min(context.voters.size(), context.writers.size()); ++i) {
+    if (context.writers[i] == origin) return context.voters[i];
+  }
+  return {};
+}
+
 }  // namespace
 
 void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message) {
@@ -65,10 +76,21 @@ bool Era::Skip(EraContext& context, Peer& peer, OriginId origin, const OriginPla
   reading_.erase(origin);
   context.out.drops.push_back({origin, to, true});
   context.out.needs_state = based_;
+  for (Peer& other : peers_) other.tips_at = kTipsInEveryReport;
   return true;
 }
 
 void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) {
+  const auto schedule_tips = [&] {
+    const NodeId owner = VoterWithOrigin(context, message.origin);
+    if (owner == peer.node) {
+      if (peer.tips_at == kTipsInEveryReport) peer.tips_at = context.now;
+      return;
+    }
+    for (Peer& other : peers_) {
+      if (other.node == owner || owner == NodeId()) other.tips_at = kTipsInEveryReport;
+    }
+  };
   OriginLog& log = logs_[message.origin];
   if (message.oldest) {
     if (message.before.seq > log.last().seq && !Skip(context, peer, message.origin, message.before))
@@ -127,6 +149,7 @@ void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) 
       if (admitted > 0) {
         Append(context, message.origin, fresh.first(admitted));
         peer.acknowledge = context.write;
+        schedule_tips();
       }
       SOMETIMES(peer.asked && admitted > 0, "era.entries_pulled");
       if (admitted == fresh.size()) break;
@@ -247,7 +270,9 @@ void Era::ForgetReports(Peer& peer) {
 
 void Era::OnTips(EraContext& context, Peer& peer, const EraHave& message) {
   for (const OriginTip& tip : message.tips) {
-    peer.tips[tip.origin] = tip;
+    // A report that was overtaken must not vouch for the entries of a later one.
+    OriginTip& known = peer.tips[tip.origin];
+    if (tip.origin != own_ || tip.is_adopted || tip.last.seq >= known.last.seq) known = tip;
     const auto log = logs_.find(tip.origin);
     if (log == logs_.end()) continue;
     const Forks::Relation relation = Forks::Compare(log->second, tip.last);
@@ -265,7 +290,7 @@ void Era::OnFork(EraContext& context, Peer& peer, OriginId origin) {
     context.out.forked.push_back(origin);
   }
   if (!forks_.Add(peer.node, origin, context.now)) return;
-  peer.tips_at = {};
+  peer.tips_at = kTipsInEveryReport;
   peer.tell = true;
 }
 
@@ -318,11 +343,9 @@ bool Era::AcceptsStateOf(NodeId node, bool expects_tips,
     if (relation == Forks::Relation::kUnknown && origin != own_ && is_own(origin) &&
         tip.last.seq < log.last().seq)
       return false;
-    if (relation != Forks::Relation::kForked && !forks_.Has(node, origin))
-      return !log.lacks() || tip.last.seq >= log.dropped().seq;
-    // A peer with the newer branch may have to wait long for the restored node. That node itself would lose its own writes.
-    return !IsAdopted(origin) && !is_own(origin) &&
-           (tip.is_adopted || tip.last.stamp < log.last().stamp);
+    // A state of another branch would hide entries of this node's log until the node yields.
+    if (relation == Forks::Relation::kForked || forks_.Has(node, origin)) return false;
+    return !log.lacks() || tip.last.seq >= log.dropped().seq;
   });
 }
 
@@ -365,7 +388,7 @@ bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) 
   for (Peer& peer : peers_) {
     peer.pulls.erase(origin);
     peer.tips.erase(origin);
-    peer.tips_at = {};
+    peer.tips_at = kTipsInEveryReport;
     peer.tell = true;
   }
   context.out.adoptions.push_back({origin, place});
@@ -404,7 +427,7 @@ void Era::OnLinkUp(EraContext& context, NodeId node) {
   peer->probing = peer->silent = true;  // until it says what it holds
   peer->asked = peer->has_reported = false;
   peer->adoptions = 0;
-  peer->tips_at = {};
+  peer->tips_at = kTipsInEveryReport;
   peer->tips.clear();
   peer->asked_round = 0;  // questions of another life of it are numbered anew
   peer->resend_after = context.options.resend;
@@ -581,7 +604,7 @@ void Era::Notify(EraContext& context, Peer& peer) {
   have.adoptions = adoptions_;
   if (context.sends_tips && context.now >= peer.tips_at) {
     // A peer that has not reported may not be in this era yet, and needs tips in the first report that it takes.
-    if (peer.has_reported)
+    if (peer.has_reported && peer.tips_at != kTipsInEveryReport)
       peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
     for (const auto& [origin, log] : logs_) {
       const std::optional<OriginPlace> last = log.PlaceAt(log.durable());

@@ -217,7 +217,7 @@ void Era::ResolveHeld(EraContext& context) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
       const bool counts = peer.members <= context.members_epoch && !has_lost_own_entries_ &&
                           !EndsAtUnprovenTip(peer.tips, peer.have, own_, logs_.at(own_));
-      held.push_back(counts ? peer.have.Of(own_) : OriginSeq());
+      held.push_back(counts && peer.has_reported ? peer.have.Of(own_) : OriginSeq());
       if (Contains(context.voters, peer.node)) by_voters.push_back(held.back());
     }
     std::sort(held.begin(), held.end(), std::greater<>());

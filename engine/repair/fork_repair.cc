@@ -26,13 +26,19 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
   return Payload(EncodeWrites(writes));
 }
 
-// A maker that is declared lost cannot yield first, so a voter with its newer branch does.
+bool IsLostOrSilent(const Logs& logs, NodeId node) {
+  const StepContext& step = logs.step();
+  return logs.context().catalogue.IsLost(node) ||
+         !step.peers.HeardSince(node, step.now.mono - ForkLasts(step.options.era));
+}
+
+// A maker that is lost or silent cannot yield first, so a voter with its newer branch does.
 bool ReplacesLostMaker(const Logs& logs, const EraSlot& slot, const OriginTip& tip) {
   const Catalogue& catalogue = logs.context().catalogue;
   const Era& era = slot.era;
   if (era.IsAdopted(tip.origin) || !Contains(slot.voters, logs.context().self())) return false;
   const auto maker = catalogue.origins().find(tip.origin);
-  if (maker == catalogue.origins().end() || !catalogue.IsLost(maker->second.node)) return false;
+  if (maker == catalogue.origins().end() || !IsLostOrSilent(logs, maker->second.node)) return false;
   const OriginPlace& own = era.logs().at(tip.origin).last();
   return own.stamp > tip.last.stamp && era.BranchAdoptedByPeer(tip.origin) != own;
 }

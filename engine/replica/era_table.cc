@@ -8,16 +8,15 @@
 namespace quorate {
 namespace {
 
-// If this node's catalogue lags, the origin of some voter is unknown.
+// Each voter's latest origin, in the order of the voters, and then their earlier ones. 0: this node's catalogue lags.
 std::vector<OriginId> WritersOf(const Catalogue& catalogue, const NodeSet& voters) {
-  std::vector<OriginId> writers;
-  NodeSet known;
+  std::vector<OriginId> writers(voters.size());
   for (const auto& [origin, info] : catalogue.origins()) {
-    if (!Contains(voters, info.node) || catalogue.IsRetired(origin)) continue;
-    writers.push_back(origin);
-    Insert(known, info.node);
+    const auto at = static_cast<std::size_t>(std::ranges::find(voters, info.node) - voters.begin());
+    if (at == voters.size() || catalogue.IsRetired(origin)) continue;
+    const OriginId earlier = std::exchange(writers[at], origin);
+    if (earlier != OriginId()) writers.push_back(earlier);
   }
-  if (known.size() < voters.size()) writers.emplace_back();
   return writers;
 }
 

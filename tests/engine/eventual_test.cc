@@ -447,6 +447,17 @@ TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
   EXPECT_TRUE(accepts(last));
 }
 
+TEST(EraAlone, RefusesAStateOfAnOlderBranch) {
+  const OriginId forked(1);
+  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
+  const RecoveredOrigin log{.origin = forked, .dropped = {}, .last = last, .merged = last.seq};
+  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  const EraHave report{.have = {}, .tips = {{forked, {last.seq, Stamp(40), Digest{2}}}}};
+  lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
+  EXPECT_FALSE(lone.era.AcceptsStateOf(kB, true, [](OriginId) { return false; }));
+}
+
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
 TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {
   EraOptions options;

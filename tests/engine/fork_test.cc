@@ -124,6 +124,12 @@ ClientRequest ReadOf(const std::string& key) {
           .timeout = {}};
 }
 
+bool HasTips(const Cluster::Packet& packet) {
+  const auto* const gossip = std::get_if<EraGossip>(&packet.message.message);
+  const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
+  return have != nullptr && !have->tips.empty();
+}
+
 Options Compacting() {
   Options options = Cluster::TestOptions();
   options.era.drop_every = 2;
@@ -257,6 +263,66 @@ TEST(Fork, APeerThatHasReceivedTheNewBranchGivesItUpToo) {
   }
 }
 
+// Node A has three entries that C has forgotten, and B has none of them. A is cut off from both.
+void RestoreNodeCBesideB(ForkedCluster& cluster) {
+  Cluster& nodes = cluster.nodes;
+  cluster.Write(kC, "common");
+  nodes.Run(Seconds(1));
+  const Cluster::Disk copy = nodes.CopyDisk(kC);
+  nodes.Crash(kB);
+  cluster.WriteMany(kC, "forgotten", 3);
+  nodes.Isolate(kA);
+  nodes.RestoreDisk(kC, copy);
+  for (const NodeId node : {kB, kC}) nodes.Boot(node);
+  nodes.Run(Seconds(2));
+}
+
+TEST(Fork, APeerThatFetchesTheOtherBranchIsNoCopy) {
+  for (const int delay_ms : {0, 300, 600}) {
+    SCOPED_TRACE(delay_ms);
+    ForkedCluster cluster;
+    Cluster& nodes = cluster.nodes;
+    RestoreNodeCBesideB(cluster);
+    nodes.Run(Milliseconds(delay_ms));
+    nodes.Heal();
+    for (const NodeId to : {kA, kB}) nodes.Cut(kC, to);
+    nodes.Cut(kA, kC);
+    ClientRequest write = ReadOf("k");
+    write.kind = RequestKind::kWrite;
+    write.payload = Payload(EncodeCommand(Put{"k", "v"}));
+    write.copies = Copies(2);
+    const RequestId id = nodes.Ask(kC, write);
+    cluster.WriteMany(kC, "new", 4);
+    nodes.Link(kA, kB);
+    // Node B reports in every step, and only its reports without tips arrive.
+    for (int i = 0; i < 10; ++i) {
+      nodes.Feed(kB, FrameReceived{kC,
+                                   cluster.ReplicaOf(kB).peers().SessionOf(kC),
+                                   {{kEventual, EraGossip{0, EraAsk{}}}}});
+      cluster.RunLosing(Milliseconds(100), [](const Cluster::Packet& packet) {
+        return packet.to == kC && HasTips(packet);
+      });
+    }
+    EXPECT_EQ(cluster.Read(kB, "forgotten2"), "v");
+    EXPECT_NE(cluster.OutcomeOf(id).kind, OutcomeKind::kDone);
+  }
+}
+
+TEST(Fork, PeersRepairItWhileTheRestoredNodeIsAway) {
+  ForkedCluster cluster;
+  RestoreNodeCBesideB(cluster);
+  cluster.WriteMany(kC, "new", 2);
+  cluster.nodes.Heal();
+  cluster.nodes.Isolate(kC);
+  cluster.nodes.Run(Seconds(15));
+  EXPECT_EQ(cluster.Read(kA, "new1"), "v");
+  EXPECT_EQ(cluster.Read(kB, "forgotten2"), "v");
+  cluster.Write(kA, "new0", "later");
+  cluster.Write(kC, "alone");
+  cluster.nodes.Heal();
+  cluster.ExpectHealed();
+}
+
 TEST(Fork, TheOnlyNodeWithTheOldBranchLagsBehindTheCompactedRaftLog) {
   Options options = Cluster::TestOptions();
   options.snapshot_every = 1;
@@ -349,9 +415,7 @@ TEST(Fork, TombstonesWaitForEveryTipOfARetiredOrigin) {
   const NodeId leader = cluster.nodes.LeaderOf(kEventual);
   const NodeId other = leader == kA ? kB : kA;
   const auto has_tips = [other](const Cluster::Packet& packet) {
-    const auto* const gossip = std::get_if<EraGossip>(&packet.message.message);
-    const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
-    return packet.from == other && have != nullptr && !have->tips.empty();
+    return packet.from == other && HasTips(packet);
   };
   const auto horizon = [&] { return cluster.ReplicaOf(leader).era(kEventual)->horizon(); };
   const Stamp before = horizon();

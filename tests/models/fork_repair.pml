@@ -17,6 +17,7 @@ Bounds
   LATER_WRITE   1: the maker also writes under its new origin
   CLOCK_BEHIND  1: the new branch has earlier timestamps than the old one
   LOSS          1: the maker's disk may be lost, and is then declared so, while both peers have a state
+  SILENCE       1: a peer may find the maker silent at any time, and yield without waiting for it
   Crashes and reconnects are unlimited.
 
 Abstractions
@@ -146,7 +147,7 @@ inline Fetch(is_reply_delivered) {
 /* Code: ForkRepair::Yields, Era::BranchAdoptedByPeer */
 #define maker node[MAKER].memory
 #define AGREES_WITH_MAKER (!is_maker_lost && maker.adopted && !LACKS(maker) && maker.last == theirs.last && BUG != YIELDS_ONLY_TO_ADOPTERS)
-#define REPLACES_MAKER (is_maker_lost && mine.last > theirs.last && BUG != WAITS_FOR_LOST_MAKER)
+#define REPLACES_MAKER ((is_maker_lost || SILENCE) && mine.last > theirs.last && BUG != WAITS_FOR_LOST_MAKER)
 #define YIELDS (mine.adopted -> theirs.adopted && p < n : \
                 n == MAKER || REPLACES_MAKER || \
                 ((theirs.adopted || AGREES_WITH_MAKER) && BUG != ONLY_MAKER_YIELDS) || BUG == EVERY_NODE_YIELDS)
