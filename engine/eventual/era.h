@@ -179,8 +179,8 @@ struct EraContext {
   const EraOptions& options;
   const NodeSet& members;
   const NodeSet& voters;  // of the members
-  const std::vector<OriginId>&
-      writers;  // every origin that may make entries; 0 = of a voter, and not known yet
+  // Every origin that may make entries, starting with one for each voter, in their order; 0 = not known yet.
+  const std::vector<OriginId>& writers;
   std::uint64_t members_epoch;  // of the configuration that says so
   PersistSeq write;             // the number of this step's write, if it makes one
   bool has_space;               // on the disk: for entries of others
@@ -289,6 +289,7 @@ class Era {
   }
   // These go by the peers' last tips.
   bool HasReported(NodeId peer, OriginId origin) const;
+  std::vector<OriginPlace> TipsOfPeers(OriginId origin) const;
   std::ptrdiff_t CountAdoptedBy(NodeId peer) const;
   std::optional<OriginPlace> BranchAdoptedByPeer(OriginId origin) const;
   // Whether the peer's state may replace this node's: its tips show that it is of this node's branches.

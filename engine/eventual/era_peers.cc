@@ -15,7 +15,7 @@ constexpr int kNoticesBetween = 16;  // at most, while nothing changes
 // As `Peer::tips_at`: the peer cannot tell from a vector which branch of its origin this node holds (unproven_tip.h).
 constexpr MonoTime kTipsInEveryReport{};
 
-// `writers` starts with one origin for each voter, in their order. 0: it is none of those.
+// 0: it is no voter's latest origin.
 NodeId VoterWithOrigin(const EraContext& context, OriginId origin) {
   for (std::size_t i = 0; i < std::min(context.voters.size(), context.writers.size()); ++i) {
     if (context.writers[i] == origin) return context.voters[i];
@@ -310,6 +310,15 @@ bool Era::HasReported(NodeId node, OriginId origin) const {
   return peer != peers_.end() && peer->tips.contains(origin);
 }
 
+std::vector<OriginPlace> Era::TipsOfPeers(OriginId origin) const {
+  std::vector<OriginPlace> places;
+  for (const Peer& peer : peers_) {
+    const auto tip = peer.tips.find(origin);
+    if (tip != peer.tips.end()) places.push_back(tip->second.last);
+  }
+  return places;
+}
+
 std::ptrdiff_t Era::CountAdoptedBy(NodeId node) const {
   const auto peer = std::ranges::find(peers_, node, &Peer::node);
   if (peer == peers_.end()) return 0;
@@ -584,7 +593,8 @@ void Era::LookForMissing(EraContext& context) {
 void Era::Notify(EraContext& context, Peer& peer) {
   // A node that has booted with skipped entries waits for a snapshot. A peer that has adopted a branch may have none to send until
   // it has merged this node's rows, for which it needs the tips.
-  if (!Speaks() && !(Lacks() && CountAdoptedBy(peer.node) > 0)) return;
+  // A restored node that awaits a state has to report too, or its peers would serve it by its former vector.
+  if (!Speaks() && !context.awaits_state && !(Lacks() && CountAdoptedBy(peer.node) > 0)) return;
   if (context.now >= peer.notice_at) peer.tell = true;
   if (!peer.tell) return;
   // Until the state has an adopted branch, the vector omits that log, even entries that this node has acknowledged.
