@@ -5,6 +5,7 @@
 
 #include "engine/kv/needed_rows.h"
 #include "engine/kv/txn_batch.h"
+#include "engine/service/fallback_gate.h"
 
 namespace quorate::service {
 
@@ -54,6 +55,12 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
   SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
+  // A token of a later era does not cover the late writes of an earlier one.
+  const GroupId group = first.options.scope.group;
+  if (!first.at_least.empty() && NamesLateWrites(context.replica(), group, first.at_least) &&
+      MayAwaitLateWrites(context.replica(), group) &&
+      !NamesLateWrites(context.replica(), group, batch.request.token))
+    batch.request.token = first.at_least;
   std::size_t count = 0;
   for (const PendingRead& read : reads) {
     if (count > 0 &&

@@ -323,6 +323,22 @@ TEST_F(FallbackService, ATokenWaitsForItsWriteOnOtherNodes) {
   EXPECT_EQ(Shown(Call(read)), "v");
 }
 
+TEST_F(FallbackService, ATokenWaitsAlthoughItsConnectionHasSeenALaterEra) {
+  Enter();
+  Token token;
+  ASSERT_TRUE(Decode(TokenOf(Do({PutOp{"k", "v"}}).outcome).bytes(), token));
+  Connect(kPeer);
+  Call(ChangeFallback{kGroup, false});
+  Call(SwitchNamespace{kGroup, Mode::kEventual, {}, {}, true});
+  ASSERT_FALSE(Do({PutOp{"other", "v"}}).outcome.token.empty());
+  Call(SwitchNamespace{kGroup, Mode::kStrong, {}, {kSelf}});
+  cluster_.Run(Seconds(2));
+  const Execute read{.txn = {GetOp{"k"}}, .at_least = token};
+  EXPECT_EQ(Shown(Call(read)), "late-pending");
+  Heal();
+  EXPECT_EQ(Shown(Call(read)), "v");
+}
+
 TEST_F(FallbackService, AFullOverlayRefusesWritesUntilItDrains) {
   cluster_.options().max_fallback_bytes = 2000;
   Restart();
