@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "absl/hash/hash.h"
+#include "absl/strings/string_view.h"
 #include "engine/base/check.h"
 
 namespace quorate {
@@ -23,7 +24,8 @@ using OptionalBytes = std::optional<std::string_view>;
 
 // It differs from process to process, so clients cannot choose keys that collide. No result may depend on it.
 inline std::uint32_t HashOfKey(std::string_view key) {
-  return static_cast<std::uint32_t>(absl::Hash<std::string_view>()(key));
+  // Where Abseil has its own string_view, it passes the standard one to std::hash, which is slower and has no seed.
+  return static_cast<std::uint32_t>(absl::Hash<absl::string_view>()({key.data(), key.size()}));
 }
 
 class PackedRow {
