@@ -9,7 +9,7 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMostBuffers = 4;  // in memory, while the disk is slow
-// A flush copies the buffer. jemalloc releases that memory when the thread ends, and the next flush has to fault it in again.
+// A flush sorts and lists all rows. jemalloc releases that memory when the thread ends, and the next flush has to fault it in again.
 constexpr std::chrono::seconds kFlushThreadLinger(3);
 
 }  // namespace

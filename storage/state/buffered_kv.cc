@@ -251,7 +251,8 @@ BufferedKv::PendingSync BufferedKv::BeginSync() {
 
 bool BufferedKv::WriteNextLayer(PendingSync& sync) {
   if (!sync.status.ok() || sync.written == sync.layers.size()) return false;
-  sync.status = disk_.Write(sync.layers[sync.written++]->ToBatch());
+  const WriteLayer& layer = *sync.layers[sync.written++];
+  sync.status = disk_.WriteRows(layer.dropped(), layer.Rows());
   return sync.status.ok();
 }
 

@@ -150,39 +150,37 @@ bool MayDeleteFiles(const std::vector<LiveFile>& files, const std::string& from,
 
 }  // namespace
 
-bool SeparatesEveryRun(rocksdb::DB& db, const KvBatch& batch) {
+bool SeparatesEveryRun(rocksdb::DB& db, const BatchView& batch) {
   std::set<std::string_view> runs;
   std::string_view last;
-  for (const KvChange& change : batch) {
-    const std::string_view key = FirstKeyOf(change);
+  const auto add = [&](std::string_view key) {
     if (IsChangeKey(key) && (last.empty() || !key.starts_with(last)))
       runs.insert(last = ChangeRunOf(key));
-  }
+  };
+  for (const KvDeleteRange& range : batch.ranges) add(range.from);
+  for (const KvRowView& row : batch.rows) add(row.key);
   std::uint64_t stored = 0;
   return !runs.empty() && runs.size() <= kMaxSmallOutputs &&
          db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored) &&
          stored >= kMinStoreBytesToSeparate;
 }
 
-std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch) {
+std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const BatchView& batch) {
   std::set<std::string> boundaries;
   const std::uint64_t min_file_bytes = SeparatesEveryRun(db, batch) ? 0 : kMinRunFileBytes;
   RunCutter cutter(boundaries, min_file_bytes);
-  std::vector<const KvDeleteRange*> ranges;
-  for (const KvChange& change : batch) {
-    if (const auto* const put = std::get_if<KvPut>(&change))
-      cutter.Add(put->key, put->value.size());
-    if (const auto* const range = std::get_if<KvDeleteRange>(&change)) ranges.push_back(range);
+  for (const KvRowView& row : batch.rows) {
+    if (row.value) cutter.Add(row.key, row.value->size());
   }
   cutter.EndRun();
   // In a file with other rows, it would draw the changes between them into their compactions.
-  for (const KvDeleteRange* const range : ranges) {
-    if (IsInOneRun(range->from, range->to) &&
-        ApproximateBytes(db, range->from, range->to) >= min_file_bytes)
-      boundaries.insert({range->from, range->to});
+  for (const KvDeleteRange& range : batch.ranges) {
+    if (IsInOneRun(range.from, range.to) &&
+        ApproximateBytes(db, range.from, range.to) >= min_file_bytes)
+      boundaries.insert({range.from, range.to});
   }
-  for (const KvDeleteRange* const range : ranges)
-    boundaries.erase(boundaries.upper_bound(range->from), boundaries.lower_bound(range->to));
+  for (const KvDeleteRange& range : batch.ranges)
+    boundaries.erase(boundaries.upper_bound(range.from), boundaries.lower_bound(range.to));
   return {boundaries.begin(), boundaries.end()};
 }
 
@@ -228,19 +226,18 @@ std::optional<KvDeleteRange> FindUntidyFiles(rocksdb::DB& db) {
   return std::nullopt;
 }
 
-void ChangeFileDeleter::AfterWrite(const KvBatch& batch) {
-  for (const KvChange& change : batch) {
-    if (const auto* const range = std::get_if<KvDeleteRange>(&change)) {
-      const std::string table(TablePrefixOf(range->from));
-      if (IsChangeKey(table) && range->from < range->to && range->to <= AfterPrefix(table))
-        emptied_[range->from] = range->to;
-    }
-    const auto* const put = std::get_if<KvPut>(&change);
-    if (put == nullptr || !IsChangeKey(put->key)) continue;
+void ChangeFileDeleter::AfterWrite(const BatchView& batch) {
+  for (const KvDeleteRange& range : batch.ranges) {
+    const std::string table(TablePrefixOf(range.from));
+    if (IsChangeKey(table) && range.from < range.to && range.to <= AfterPrefix(table))
+      emptied_[range.from] = range.to;
+  }
+  for (const KvRowView& row : batch.rows) {
+    if (!row.value || !IsChangeKey(row.key)) continue;
     // A space that was dropped may be filled again.
-    for (auto at = emptied_.lower_bound(std::string(TablePrefixOf(put->key)));
-         at != emptied_.end() && at->first <= put->key;)
-      at = put->key < at->second ? emptied_.erase(at) : std::next(at);
+    for (auto at = emptied_.lower_bound(std::string(TablePrefixOf(row.key)));
+         at != emptied_.end() && at->first <= row.key;)
+      at = row.key < at->second ? emptied_.erase(at) : std::next(at);
   }
 }
 

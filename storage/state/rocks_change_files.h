@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "storage/kv.h"
+#include "storage/state/batch_view.h"
 
 namespace rocksdb {
 class DB;
@@ -24,10 +24,10 @@ namespace quorate {
 
 // Whether the batch has changes that get their own files however few they are. A file that they shared with other rows would span
 // all later namespaces, and its compaction would rewrite those.
-bool SeparatesEveryRun(rocksdb::DB& db, const KvBatch& batch);
+bool SeparatesEveryRun(rocksdb::DB& db, const BatchView& batch);
 // The keys at which a new file should begin, in order. No range delete spans one.
-// Requires: the batch has its range deletes first, and then its rows in key order.
-std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch);
+// Requires: the rows are in key order.
+std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const BatchView& batch);
 // Makes compactions cut their output in the same way, and between namespaces.
 std::shared_ptr<rocksdb::SstPartitionerFactory> NewRunPartitioner();
 
@@ -38,7 +38,7 @@ std::optional<KvDeleteRange> FindUntidyFiles(rocksdb::DB& db);
 class ChangeFileDeleter {
  public:
   // The database has taken the batch.
-  void AfterWrite(const KvBatch& batch);
+  void AfterWrite(const BatchView& batch);
   // Deletes the files that those batches have emptied, except while a view may still read them. They then stay until the next
   // range delete of their run, or a compaction. Requires: the batches are durable.
   absl::Status AfterSync(rocksdb::DB& db);

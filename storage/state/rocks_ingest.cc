@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 #include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_ingest_guard.h"
@@ -22,26 +21,24 @@ namespace quorate {
 namespace {
 
 struct FileContent {
-  std::vector<const KvChange*> ranges;
-  std::span<const KvChange> rows;
+  std::vector<const KvDeleteRange*> ranges;
+  std::span<const KvRowView> rows;
 };
 
-bool IsRange(const KvChange& change) { return std::holds_alternative<KvDeleteRange>(change); }
-
-std::vector<FileContent> SplitBatch(const KvBatch& batch,
+std::vector<FileContent> SplitBatch(const BatchView& batch,
                                     const std::vector<std::string>& boundaries) {
   std::vector<FileContent> files(boundaries.size() + 1);
-  auto change = batch.begin();
-  for (; change != batch.end() && IsRange(*change); ++change) {
-    const auto after = std::upper_bound(boundaries.begin(), boundaries.end(), FirstKeyOf(*change));
-    files[static_cast<std::size_t>(after - boundaries.begin())].ranges.push_back(&*change);
+  for (const KvDeleteRange& range : batch.ranges) {
+    const auto after = std::upper_bound(boundaries.begin(), boundaries.end(), range.from);
+    files[static_cast<std::size_t>(after - boundaries.begin())].ranges.push_back(&range);
   }
+  auto begin = batch.rows.begin();
   for (std::size_t i = 0; i < files.size(); ++i) {
-    const auto end = std::partition_point(change, batch.end(), [&](const KvChange& row) {
-      return i == boundaries.size() || FirstKeyOf(row) < boundaries[i];
+    const auto end = std::partition_point(begin, batch.rows.end(), [&](const KvRowView& row) {
+      return i == boundaries.size() || row.key < boundaries[i];
     });
-    files[i].rows = {change, end};
-    change = end;
+    files[i].rows = {begin, end};
+    begin = end;
   }
   std::erase_if(files,
                 [](const FileContent& file) { return file.ranges.empty() && file.rows.empty(); });
@@ -55,15 +52,13 @@ rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const Fil
   writing.strict_bytes_per_sync = true;
   // It stays in the page cache: its rows are the most recent ones.
   rocksdb::SstFileWriter file(writing, db.GetOptions(), nullptr, /*invalidate_page_cache=*/false);
-  const Match add{
-      [&](const KvPut& put) { return file.Put(put.key, put.value); },
-      [&](const KvDelete& erase) { return file.Delete(erase.key); },
-      [&](const KvDeleteRange& range) { return file.DeleteRange(range.from, range.to); }};
   rocksdb::Status status = file.Open(path);
   for (std::size_t i = 0; i < content.ranges.size() && status.ok(); ++i)
-    status = std::visit(add, *content.ranges[i]);
-  for (std::size_t i = 0; i < content.rows.size() && status.ok(); ++i)
-    status = std::visit(add, content.rows[i]);
+    status = file.DeleteRange(content.ranges[i]->from, content.ranges[i]->to);
+  for (std::size_t i = 0; i < content.rows.size() && status.ok(); ++i) {
+    const KvRowView& row = content.rows[i];
+    status = row.value ? file.Put(row.key, *row.value) : file.Delete(row.key);
+  }
   return status.ok() ? file.Finish() : status;
 }
 
@@ -80,19 +75,15 @@ rocksdb::Status DeleteLeftovers(rocksdb::DB& db, const std::string& directory) {
 
 }  // namespace
 
-bool IsSortedBatch(const KvBatch& batch) {
-  const auto is_empty = [](const KvChange& change) {
-    return std::get<KvDeleteRange>(change).to <= FirstKeyOf(change);
-  };
-  const auto rows = std::find_if_not(batch.begin(), batch.end(), IsRange);
-  return std::none_of(batch.begin(), rows, is_empty) && std::none_of(rows, batch.end(), IsRange) &&
-         std::adjacent_find(rows, batch.end(), [](const KvChange& a, const KvChange& b) {
-           return FirstKeyOf(a) >= FirstKeyOf(b);
-         }) == batch.end();
+bool IsSortedBatch(const BatchView& batch) {
+  const auto is_empty = [](const KvDeleteRange& range) { return range.to <= range.from; };
+  const auto is_unsorted = [](const KvRowView& a, const KvRowView& b) { return a.key >= b.key; };
+  return std::ranges::none_of(batch.ranges, is_empty) &&
+         std::ranges::adjacent_find(batch.rows, is_unsorted) == batch.rows.end();
 }
 
 // What was written before is made durable first: no later write may outlive it.
-absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const KvBatch& batch) {
+absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const BatchView& batch) {
   rocksdb::FlushOptions flush;
   flush.allow_write_stall = true;
   rocksdb::Status status = db.Flush(flush);

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "storage/kv.h"
+#include "storage/state/batch_view.h"
 
 namespace rocksdb {
 class DB;
@@ -11,9 +11,9 @@ class DB;
 
 namespace quorate {
 
-// Range deletes first, then each key once, in order.
-bool IsSortedBatch(const KvBatch& batch);
+// No range is empty, and the rows have each key once, in order.
+bool IsSortedBatch(const BatchView& batch);
 // All of it or nothing, durably. `directory` is the database's. Requires: `IsSortedBatch`.
-absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const KvBatch& batch);
+absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const BatchView& batch);
 
 }  // namespace quorate

@@ -19,7 +19,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_background_errors.h"
 #include "storage/state/rocks_blocks.h"
@@ -45,12 +44,10 @@ constexpr std::size_t kFileRows = 8;
 // Between two syncs. Each adds a file to level 0.
 constexpr int kMaxSmallIngestions = 3;
 
-std::size_t BytesOf(const KvBatch& batch) {
+std::size_t BytesOf(const BatchView& batch) {
   std::size_t bytes = 0;
-  for (const KvChange& change : batch) {
-    const auto* const put = std::get_if<KvPut>(&change);
-    bytes += FirstKeyOf(change).size() + (put == nullptr ? 0 : put->value.size());
-  }
+  for (const KvDeleteRange& range : batch.ranges) bytes += range.from.size();
+  for (const KvRowView& row : batch.rows) bytes += row.key.size() + ValueBytesOf(row);
   return bytes;
 }
 
@@ -150,7 +147,7 @@ class RocksKv final : public RocksDatabase {
       std::string_view /*from*/, std::optional<std::string_view> /*to*/) const override {
     return std::unique_ptr<KvReader>(new RocksReader(*db_, db_->GetSnapshot(), on_damage_));
   }
-  absl::Status Apply(const KvBatch& batch) override;
+  absl::Status Apply(const BatchView& batch) override;
   absl::Status Sync() override;
   ScrubStep Scrub(std::size_t max_bytes) override {
     ScrubStep step = scrubber_.Step(max_bytes);
@@ -172,7 +169,7 @@ class RocksKv final : public RocksDatabase {
   }
 
   absl::Status WaitForRoomInLevel0();
-  absl::Status WriteFilesOrMemtable(const KvBatch& batch);
+  absl::Status WriteFilesOrMemtable(const BatchView& batch);
 
   const ErrorWatches errors_;
   const std::unique_ptr<rocksdb::Env> env_;
@@ -207,7 +204,7 @@ absl::Status RocksKv::WaitForRoomInLevel0() {
   return absl::OkStatus();
 }
 
-absl::Status RocksKv::Apply(const KvBatch& batch) {
+absl::Status RocksKv::Apply(const BatchView& batch) {
   if (absl::Status failed = Failed(); !failed.ok()) return failed;
   if (absl::Status room = WaitForRoomInLevel0(); !room.ok()) return room;
   if (reclaimer_ != nullptr) {
@@ -220,8 +217,9 @@ absl::Status RocksKv::Apply(const KvBatch& batch) {
   return written;
 }
 
-absl::Status RocksKv::WriteFilesOrMemtable(const KvBatch& batch) {
-  const bool is_large = batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_;
+absl::Status RocksKv::WriteFilesOrMemtable(const BatchView& batch) {
+  const bool is_large =
+      batch.ranges.size() + batch.rows.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_;
   const bool needs_files = is_large || (reclaimer_ != nullptr && SeparatesEveryRun(*db_, batch) &&
                                         ++small_ingestions_ <= kMaxSmallIngestions);
   if (needs_files && IsSortedBatch(batch)) {
@@ -232,15 +230,15 @@ absl::Status RocksKv::WriteFilesOrMemtable(const KvBatch& batch) {
     if (taken.ok() || errors_.reads->failures() == failed_reads) return Note(std::move(taken));
   }
   rocksdb::WriteBatch changes;
-  for (const KvChange& change : batch) {
-    const rocksdb::Status status = std::visit(
-        Match{[&](const KvPut& put) { return changes.Put(put.key, put.value); },
-              [&](const KvDelete& erase) { return changes.Delete(erase.key); },
-              [&](const KvDeleteRange& range) {
-                if (range.to <= range.from) return rocksdb::Status::OK();
-                return changes.DeleteRange(db_->DefaultColumnFamily(), range.from, range.to);
-              }},
-        change);
+  for (const KvDeleteRange& range : batch.ranges) {
+    if (range.to <= range.from) continue;
+    const rocksdb::Status status =
+        changes.DeleteRange(db_->DefaultColumnFamily(), range.from, range.to);
+    if (!status.ok()) return Note(StatusOf(status, "batch"));
+  }
+  for (const KvRowView& row : batch.rows) {
+    const rocksdb::Status status =
+        row.value ? changes.Put(row.key, *row.value) : changes.Delete(row.key);
     if (!status.ok()) return Note(StatusOf(status, "batch"));
   }
   rocksdb::WriteOptions options;

@@ -15,6 +15,7 @@
 #include <string_view>
 
 #include "storage/kv.h"
+#include "storage/state/batch_view.h"
 #include "storage/state/rocks_read_watch.h"
 #include "storage/state/rocks_status.h"
 
@@ -48,8 +49,8 @@ struct RocksOptions {
 class RocksDatabase : public Kv {
  public:
   // As `Write`, but the caller keeps the batch.
-  virtual absl::Status Apply(const KvBatch& batch) = 0;
-  absl::Status Write(KvBatch batch) final { return Apply(batch); }
+  virtual absl::Status Apply(const BatchView& batch) = 0;
+  absl::Status Write(KvBatch batch) final { return Apply(RangesFirstBatch(batch).view()); }
   virtual ReadWatch& read_watch() = 0;
   // OK unless compactions fail and are being retried.
   virtual absl::Status compaction_error() const = 0;

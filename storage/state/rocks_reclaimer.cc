@@ -107,7 +107,7 @@ Garbage RefineEstimate(rocksdb::DB& db, Garbage garbage) {
 }
 
 struct RowChange {
-  const std::string* key;
+  std::string_view key;
   std::size_t value_bytes;
 };
 struct TableChanges {
@@ -124,12 +124,12 @@ Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
   for (std::size_t i = 0; i < samples; ++i) {
     const RowChange& change = changes[i * changes.size() / samples];
     rocksdb::PinnableSlice old;
-    if (db.Get(Uncached(), db.DefaultColumnFamily(), *change.key, &old).ok())
+    if (db.Get(Uncached(), db.DefaultColumnFamily(), change.key, &old).ok())
       sum += static_cast<std::int64_t>(old.size()) - static_cast<std::int64_t>(change.value_bytes);
   }
   const std::int64_t mean = sum / static_cast<std::int64_t>(samples) + weight;
   if (mean <= 0) return {};
-  return {*changes.front().key, *changes.back().key + '\0',
+  return {std::string(changes.front().key), std::string(changes.back().key) + '\0',
           static_cast<std::uint64_t>(mean) * changes.size()};
 }
 
@@ -198,7 +198,7 @@ bool Reclaimer::GateAutoCompactions(std::uint64_t incoming_bytes) {
   return compacts_automatically_;
 }
 
-void Reclaimer::BeforeWrite(const KvBatch& batch) {
+void Reclaimer::BeforeWrite(const BatchView& batch) {
   std::uint64_t put_bytes = 0;
   std::map<std::string, TableChanges> tables;
   auto current = tables.end();
@@ -207,19 +207,19 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
       current = tables.try_emplace(std::string(TablePrefixOf(key))).first;
     return current->second;
   };
-  for (const KvChange& change : batch) {
-    if (const auto* const put = std::get_if<KvPut>(&change)) {
-      put_bytes += put->key.size() + put->value.size();
-      table_of(put->key).puts.push_back({&put->key, put->value.size()});
-    } else if (const auto* const erase = std::get_if<KvDelete>(&change)) {
-      table_of(erase->key).deletes.push_back({&erase->key, 0});
+  for (const KvDeleteRange& range : batch.ranges) {
+    // At least 1: its rows may still be in the memtable, and are then measured after the sync.
+    written_[range.from].Add({.from = range.from,
+                              .to = range.to,
+                              .bytes = 1 + ApproximateBytes(db_, range.from, range.to),
+                              .is_routine = IsSpanRange(range.from, range.to)});
+  }
+  for (const KvRowView& row : batch.rows) {
+    if (row.value) {
+      put_bytes += row.key.size() + row.value->size();
+      table_of(row.key).puts.push_back({row.key, row.value->size()});
     } else {
-      const auto& range = std::get<KvDeleteRange>(change);
-      // At least 1: its rows may still be in the memtable, and are then measured after the sync.
-      written_[range.from].Add({.from = range.from,
-                                .to = range.to,
-                                .bytes = 1 + ApproximateBytes(db_, range.from, range.to),
-                                .is_routine = IsSpanRange(range.from, range.to)});
+      table_of(row.key).deletes.push_back({row.key, 0});
     }
   }
   if (!GateAutoCompactions(put_bytes)) written_[kSuspected].Add({kFirstRow, kRowsEnd, put_bytes});

@@ -20,7 +20,7 @@
 #include <string>
 #include <thread>
 
-#include "storage/kv.h"
+#include "storage/state/batch_view.h"
 
 namespace rocksdb {
 class DB;
@@ -38,7 +38,7 @@ class Reclaimer {
   Reclaimer& operator=(const Reclaimer&) = delete;
 
   // Reads a sample of the rows that the batch replaces. The estimate is best if the batch is sorted.
-  void BeforeWrite(const KvBatch& batch);
+  void BeforeWrite(const BatchView& batch);
   // The batches written so far are in SST files.
   void AfterSync();
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
 
 #include "storage/state/readable_scan.h"
 #include "storage/state/rocks_compression.h"
@@ -37,8 +36,6 @@ absl::StatusOr<KvPage> ScanUnlessLost(const KvReader& reader, const LostRanges& 
   if (page.ok() && !page->more) page = range->error();
   return page;
 }
-
-bool IsRangeDelete(const KvChange& change) { return std::holds_alternative<KvDeleteRange>(change); }
 
 void PauseBeforeRetry() {
   constexpr int kMicroseconds = 100'000;
@@ -267,23 +264,28 @@ absl::Status RocksStore::RemoveSetAside(std::uint64_t set_aside_count) {
 // ---- writing --------------------------------------------------------------------------------------------
 
 absl::Status RocksStore::Write(KvBatch batch) {
-  return RunRebuilding([&] { return Apply(batch); });
+  return RunRebuilding([&] { return Apply(RangesFirstBatch(batch).view()); });
 }
 
-absl::Status RocksStore::Apply(KvBatch& batch) {
-  if (lost_->empty() || std::ranges::none_of(batch, IsRangeDelete)) return database_->Apply(batch);
+absl::Status RocksStore::WriteRows(std::span<const KvDeleteRange> ranges,
+                                   std::span<const KvRowView> rows) {
+  if (std::ranges::any_of(rows, [](const KvRowView& row) { return !row.suffix.empty(); }))
+    return Kv::WriteRows(ranges, rows);
+  return RunRebuilding([&] { return Apply({ranges, rows}); });
+}
+
+absl::Status RocksStore::Apply(const BatchView& batch) {
+  if (lost_->empty() || batch.ranges.empty()) return database_->Apply(batch);
   auto rest = std::make_shared<LostRanges>(*lost_);
-  for (const KvChange& change : batch) {
-    if (const auto* const range = std::get_if<KvDeleteRange>(&change))
-      rest->Remove(range->from, range->to);
-  }
-  // After the last range delete, none can remove the record, and a sorted batch stays sorted.
-  const std::string key(kLostRangesKey);
-  const auto record =
-      batch.insert(std::find_if(batch.rbegin(), batch.rend(), IsRangeDelete).base(),
-                   rest->empty() ? KvChange(KvDelete{key}) : KvChange(KvPut{key, rest->Encode()}));
-  absl::Status status = database_->Apply(batch);
-  batch.erase(record);
+  for (const KvDeleteRange& range : batch.ranges) rest->Remove(range.from, range.to);
+  // The record has the lowest key, so sorted rows stay sorted.
+  const std::string record = rest->Encode();
+  std::vector<KvRowView> rows;
+  rows.reserve(1 + batch.rows.size());
+  rows.push_back({kLostRangesKey, std::nullopt});
+  if (!rest->empty()) rows.front().value = record;
+  rows.insert(rows.end(), batch.rows.begin(), batch.rows.end());
+  absl::Status status = database_->Apply({batch.ranges, rows});
   if (!status.ok()) return status;
   const std::lock_guard<std::shared_mutex> lock(database_mutex_);
   lost_ = std::move(rest);

@@ -62,6 +62,8 @@ class RocksStore final : public Kv {
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
                                                 std::optional<std::string_view> to) const override;
   absl::Status Write(KvBatch batch) override;
+  absl::Status WriteRows(std::span<const KvDeleteRange> ranges,
+                         std::span<const KvRowView> rows) override;
   absl::Status Sync() override;
   // Waits while a rebuild is in flight. After one, the pass starts over.
   ScrubStep Scrub(std::size_t max_bytes) override;
@@ -99,8 +101,8 @@ class RocksStore final : public Kv {
   absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenCurrent(
       std::function<absl::Status()> on_bad_manifest) const;
   void OnDamage(const absl::Status& damage);
-  // Writes the batch together with the lost ranges that it leaves. `batch` is unchanged afterwards.
-  absl::Status Apply(KvBatch& batch);
+  // Writes the batch together with the lost ranges that it leaves.
+  absl::Status Apply(const BatchView& batch);
   // Runs `operation`, again after a rebuild if it meets damage, and for as long as it is held back.
   absl::Status RunRebuilding(absl::FunctionRef<absl::Status()> operation);
   // false: there is no known damage, or the rebuild is deferred. Unavailable: read errors prevent it for now.

@@ -298,19 +298,13 @@ const PackedRow* WriteLayer::Find(std::string_view key) const {
   return found == rows.end() ? nullptr : found->second;
 }
 
-KvBatch WriteLayer::ToBatch() const {
-  KvBatch batch(dropped_.begin(), dropped_.end());
-  batch.reserve(batch.size() + rows_);
+std::vector<KvRowView> WriteLayer::Rows() const {
+  std::vector<KvRowView> rows;
+  rows.reserve(rows_);
   for (auto& [prefix, table] : tables_) {
-    for (const auto& [key, row] : table.Sorted()) {
-      if (const OptionalBytes value = row->value()) {
-        batch.emplace_back(KvPut{std::string(key), std::string(*value)});
-      } else {
-        batch.emplace_back(KvDelete{std::string(key)});
-      }
-    }
+    for (const auto& [key, row] : table.Sorted()) rows.push_back({key, row->value()});
   }
-  return batch;
+  return rows;
 }
 
 WriteLayer::Cursor::Cursor(const WriteLayer& layer, std::string_view from, OptionalBytes to)

@@ -40,8 +40,8 @@ class WriteLayer {
   bool Drops(std::string_view key) const;
   // nullptr: it has no row of the key.
   const PackedRow* Find(std::string_view key) const;
-  // The dropped ranges, then the rows in key order.
-  KvBatch ToBatch() const;
+  // In key order. Valid until the layer changes.
+  std::vector<KvRowView> Rows() const;
 
   std::uint32_t number() const { return number_; }
   bool empty() const { return rows_ == 0 && dropped_.empty(); }

@@ -134,6 +134,17 @@ class RocksStoreTest : public testing::Test {
 
 using Names = std::vector<std::string>;
 
+TEST_F(RocksStoreTest, RowViewsAreWrittenAfterTheirRangesAndWithTheirSuffixes) {
+  for (const std::string suffix : {"", "suffix"}) {
+    ASSERT_TRUE(store().Write({KvPut{"a", "old"}, KvPut{"b", "old"}, KvPut{"c", "old"}}).ok());
+    const std::vector<KvDeleteRange> ranges = {{"a", "c"}};
+    const std::vector<KvRowView> rows = {{"b", "new", suffix}, {"c", std::nullopt}, {"d", ""}};
+    ASSERT_EQ(store().WriteRows(ranges, rows), absl::OkStatus());
+    EXPECT_EQ(store().Scan("", std::nullopt, kAll).value().rows,
+              (std::vector<KvRow>{{"b", "new" + suffix}, {"d", ""}}));
+  }
+}
+
 TEST_F(RocksStoreTest, ARebuildLosesOnlyTheBadBlocksAndShowsNoOlderVersion) {
   WriteRows("old");
   WriteRows("new");
