@@ -37,6 +37,23 @@ std::uint64_t LoadLittle(const char* at, std::size_t width) {
   return byte(0) | byte(width / 2) | byte(width - 1);
 }
 
+// Timestamps take nine bytes as varints, and each eventual row has several. Their first eight bytes are converted at once.
+constexpr std::uint64_t kContinuationBits = 0x8080808080808080u;
+
+// Gives each group of seven of the low 56 bits a byte of its own.
+std::uint64_t SpreadSeptets(std::uint64_t v) {
+  v = (v & 0x000000000fffffffu) | (v & 0x00fffffff0000000u) << 4;
+  v = (v & 0x00003fff00003fffu) | (v & 0x0fffc0000fffc000u) << 2;
+  return (v & 0x007f007f007f007fu) | (v & 0x3f803f803f803f80u) << 1;
+}
+
+// The inverse. It ignores the continuation bits.
+std::uint64_t GatherSeptets(std::uint64_t v) {
+  v = (v & 0x007f007f007f007fu) | (v & 0x7f007f007f007f00u) >> 1;
+  v = (v & 0x00003fff00003fffu) | (v & 0x3fff00003fff0000u) >> 2;
+  return (v & 0x000000000fffffffu) | (v & 0x0fffffff00000000u) >> 4;
+}
+
 std::uint64_t FoldProduct(std::uint64_t a, std::uint64_t b) {
   const Uint128 wide = static_cast<Uint128>(a) * b;
   return static_cast<std::uint64_t>(wide) ^ static_cast<std::uint64_t>(wide >> 64);
@@ -192,6 +209,10 @@ void Encoder::BigU32(std::uint32_t v) { Fixed(__builtin_bswap32(v), 4); }
 void Encoder::BigU64(std::uint64_t v) { Fixed(__builtin_bswap64(v), 8); }
 
 void Encoder::LongVarint(std::uint64_t v) {
+  if (v >> 56 != 0) {
+    U64(SpreadSeptets(v) | kContinuationBits);
+    v >>= 56;
+  }
   for (; v >= 0x80; v >>= 7) U8(static_cast<std::uint8_t>(v | 0x80u));
   U8(static_cast<std::uint8_t>(v));
 }
@@ -216,6 +237,13 @@ std::uint64_t Decoder::LongVarint() {
   if (rest_.size() >= 2 && static_cast<std::uint8_t>(rest_[1] - 1) < 0x7f) {
     const std::uint64_t low = TakeByte() & 0x7fu;
     return low | std::uint64_t{TakeByte()} << 7;
+  }
+  if (rest_.size() >= 9 && static_cast<std::uint8_t>(rest_[8] - 1) < 0x7f) {
+    const std::uint64_t low = LoadLittle(rest_.data());
+    if ((low & kContinuationBits) == kContinuationBits) {
+      rest_.remove_prefix(8);
+      return GatherSeptets(low) | std::uint64_t{TakeByte()} << 56;
+    }
   }
   std::uint64_t v = 0;
   for (std::size_t i = 0, shift = 0; i < rest_.size() && shift < 64; ++i, shift += 7) {

@@ -126,6 +126,33 @@ TEST(Encoder, WritesTheBytesThatTheHeaderPromises) {
   EXPECT_EQ(out, expected);
 }
 
+TEST(Varint, EveryPairOfBitsIsCodedSevenBitsToAByte) {
+  for (unsigned bits = 0; bits < 64 * 64; ++bits) {
+    const std::uint64_t number = std::uint64_t{1} << (bits / 64) | std::uint64_t{1} << (bits % 64);
+    std::string expected;
+    for (std::uint64_t rest = number; rest != 0; rest /= 128)
+      expected.push_back(static_cast<char>(rest % 128 + (rest < 128 ? 0 : 128)));
+    std::string bytes;
+    Encoder(bytes).Varint(number);
+    ASSERT_EQ(bytes, expected) << number;
+    bytes += "trailing";
+    Decoder decoder(bytes);
+    ASSERT_EQ(decoder.Varint(), number);
+    ASSERT_EQ(decoder.Rest(), "trailing");
+  }
+}
+
+TEST(Varint, TruncatedAndPaddedFormsAreMalformed) {
+  for (std::size_t size = 1; size <= 10; ++size) {
+    const std::string truncated(size, '\xff');
+    for (const std::string& bytes : {truncated, truncated + '\0'}) {
+      Decoder decoder(bytes);
+      EXPECT_EQ(decoder.Varint(), 0u);
+      EXPECT_FALSE(decoder.ok()) << size;
+    }
+  }
+}
+
 TEST(Decoder, StopsAtTheEndAndStaysThere) {
   Decoder decoder("\x05");
   EXPECT_EQ(decoder.U8(), 5);
