@@ -165,6 +165,9 @@ class BatchRun {
     if (status != ReplyStatus::kOk) head_.status = ReplyStatus::kConditionFailed;
     head_.revision = effect_.result.revision = revision;
     AppendResult(effect_.result, results_);
+    // The results of a batch tend to have one size.
+    if (next_ == 1)
+      results_.reserve(std::min(results_.size() * batch_.txns.size(), kMaxReservedBytes));
     reply_bytes_ += effect_.reply_bytes;
     if (effect_.batch.max_reply_bytes != 0) max_reply_bytes_ = effect_.batch.max_reply_bytes;
   }
@@ -173,6 +176,8 @@ class BatchRun {
   }
 
  private:
+  static constexpr std::size_t kMaxReservedBytes = std::size_t{256} << 10;
+
   const TxnBatch& batch_;
   absl::InlinedVector<bool, 8> is_too_big_;
   bool writes_ = false;

@@ -22,6 +22,8 @@ constexpr std::size_t kLeastFrameLimit =
 
 constexpr std::uint8_t kFirstFragment = 1;
 constexpr std::uint8_t kLastFragment = 2;
+// Growing would copy a split frame. Its stated length is not verified yet, so the bytes received limit what is reserved.
+constexpr std::size_t kMaxReservedFragments = 16;
 
 void PutConn(Encoder& out, const ConnNumber& conn) {
   out.Varint(conn.incarnation.value());
@@ -349,6 +351,10 @@ absl::StatusOr<std::optional<Frame>> FrameParser::Take(std::string_view bytes) {
   if (is_first) fragments_.clear();  // the sender may give up a frame when its session ends
   if (fragments_.size() + in.left() > limits_.max_bytes)
     return absl::OutOfRangeError(absl::StrCat("fragments exceed ", limits_.max_bytes, " bytes"));
+  if (is_first) {
+    const std::size_t stated = kContentAt + Decoder(in).U32();
+    fragments_.reserve(std::min({stated, kMaxReservedFragments * in.left(), limits_.max_bytes}));
+  }
   fragments_.append(in.Rest());
   if ((flags & kLastFragment) == 0) return std::optional<Frame>();
   return whole(DecodeFrame(std::exchange(fragments_, {}), limits_));
