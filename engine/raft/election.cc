@@ -221,13 +221,14 @@ void Raft::OnLeaderTimer(StepContext& context) {
     if (!leads()) return;
   }
   // The only usable state may be on a node that this leader's log no longer reaches. Another node's log may.
-  const auto lacks_only_entries = [](const Progress& peer) {
-    return peer.state == ProgressState::kSnapshot && !peer.needs_state;
+  // That node may have asked for a snapshot: it can have rebuilt its state since, or need the entries to do so.
+  const auto is_behind_log = [](const Progress& peer) {
+    return peer.state == ProgressState::kSnapshot;
   };
   if (state_fault_ == StateFault::kLost &&
       now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
       BestTarget(context, leader) == NodeId() &&
-      std::any_of(leader.peers.begin(), leader.peers.end(), lacks_only_entries)) {
+      std::any_of(leader.peers.begin(), leader.peers.end(), is_behind_log)) {
     deferred_campaigns_ = 0;
     return BecomeFollower(context, hard_.term, NodeId());
   }
