@@ -127,7 +127,10 @@ void Phases::EnterHealing() {
     if (core_.empty()) return;
     // A node that lost its map counts towards no quorum, but the core has to repair it.
     for (const std::unique_ptr<Machine>& machine : machines_) {
-      if (machine->disk_faults().CanRebuild()) core_.push_back(machine->id());
+      // If its log is damaged too, it can still hold the entries that the others need.
+      const DataLoss::Disk disk = machine->disk_faults().ReadDisk(nullptr);
+      const bool is_copy = shared_.has_repairable_damage && disk.has_lost_states && !disk.is_lost;
+      if (is_copy || machine->disk_faults().CanRebuild()) core_.push_back(machine->id());
     }
     std::sort(core_.begin(), core_.end());
     for (const NodeId node : core_) HealNode(At(node));
