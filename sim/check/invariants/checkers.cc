@@ -131,6 +131,7 @@ void Checkers::OnInput(const ObservedStep& step) {
     retention.OnOpened(node.ReplicaOf(opened->group), *opened);
   } else if (const auto* switched = step.InputAs<GenerationSwitched>()) {
     eras.OnMapReplaced(node.id, switched->group);
+    damage.OnSwitched(node.id, *switched);
   } else if (step.InputAs<PersistFailed>() != nullptr) {
     promises.OnDiskFailed(node.id);
   }
@@ -241,9 +242,10 @@ void Checkers::OnEffect(const ObservedStep& step, const Effect& effect) {
                       machines.OnStateReplaced(node.ReplicaOf(e.group));
                     },
                     [&](const MergeEntries& e) { CheckBatchSize(node, e); },
+                    [&](const RebuildStep& e) { damage.OnRebuildStep(step, e); },
                     // A Persist is checked before the views, and a Reply when it leaves.
                     Skip<Persist, Reply, ReadLog, ReadChunk, DropGeneration, Prepare, ReadOrigin,
-                         FindWaste, Stop, RebuildStep>()};
+                         FindWaste, Stop>()};
   std::visit(route, effect);
 }
 

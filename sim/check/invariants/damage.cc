@@ -60,6 +60,27 @@ void DamageCheck::OnMapRead(const GhostNode& node, bool damaged, bool ok) {
   if (damaged) nodes_[node.id.value()].read_damaged_state = true;
 }
 
+void DamageCheck::OnRebuildStep(const ObservedStep& step, const RebuildStep& work) {
+  auto& copies = nodes_[step.node.id.value()].copies_of_diverged_rows;
+  if (std::holds_alternative<rebuild::Begin>(work.operation)) {
+    copies.erase({work.group, work.generation});
+    return;
+  }
+  const auto* const frame = step.InputAs<FrameReceived>();
+  const bool takes_page = std::holds_alternative<rebuild::Fill>(work.operation) ||
+                          std::holds_alternative<rebuild::TakeRows>(work.operation);
+  const bool is_diverged =
+      std::holds_alternative<rebuild::CopyRows>(work.operation)
+          ? eras_.IsSpoiled(step.node.id, work.group)
+          : takes_page && frame != nullptr && eras_.IsSpoiled(frame->from, work.group);
+  if (is_diverged) copies.emplace(work.group, work.generation);
+}
+
+void DamageCheck::OnSwitched(NodeId node, const GenerationSwitched& switched) {
+  if (nodes_[node.value()].copies_of_diverged_rows.erase({switched.group, switched.generation}) > 0)
+    eras_.OnSpoiled(node, switched.group);
+}
+
 void DamageCheck::OnStep(const ObservedStep& step) {
   GhostNode& node = step.node;
   State& state = nodes_[node.id.value()];
