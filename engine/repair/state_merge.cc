@@ -1,22 +1,33 @@
 #include "engine/repair/state_merge.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace quorate {
+namespace {
 
-// A member that has applied less takes this node as its donor.
+// An eventual era refuses commands, and records that only in their sessions.
+bool KeepsEventualRows(EntryKind kind) {
+  return IsCommand(kind) || kind == EntryKind::kOpenSession || kind == EntryKind::kBarrier ||
+         kind == EntryKind::kConfiguration || kind == EntryKind::kSetQuota ||
+         kind == EntryKind::kSwitchMode || kind == EntryKind::kRelease;
+}
+
+}  // namespace
+
+// A member that has applied less comes last: it takes this node as its donor, unless it has lost sessions.
 EventualMerge::EventualMerge(StatePosition own, const std::vector<Donor>& members)
     : at_(std::move(own)) {
   for (const Donor& member : members) {
     members_.push_back(member.node);
     const StatePosition& theirs = member.position;
-    if (!member.meta.empty() && at_.mode.mode == Mode::kEventual &&
-        theirs.mode.era == at_.mode.era && theirs.applied.index >= at_.applied.index)
+    if (!member.meta.empty() && at_.mode.mode == Mode::kEventual && theirs.mode.era == at_.mode.era)
       donors_.push_back(member);
   }
-  std::ranges::sort(donors_, {}, [](const Donor& one) {
-    return std::pair(one.position.applied.index, one.node);
+  std::ranges::sort(donors_, {}, [this](const Donor& one) {
+    const Index applied = one.position.applied.index;
+    return std::tuple(applied < at_.applied.index, applied, one.node);
   });
 }
 
@@ -69,8 +80,9 @@ std::optional<LogPosition> EventualMerge::NextEntry() const {
     if (!at_.merged.Holds(last))
       return LogPosition{at_.mode.era, last.origin, at_.merged.Of(last.origin).value() + 1, {}};
   }
-  if (at_.applied.index >= donors_.front().position.applied.index) return std::nullopt;
-  return LogPosition{0, {}, at_.applied.index.value() + 1, {}};
+  const Index theirs = donors_.front().position.applied.index;
+  if (skipped_ || at_.applied.index == theirs) return std::nullopt;
+  return LogPosition{0, {}, std::min(at_.applied.index, theirs).value() + 1, {}};
 }
 
 EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
@@ -104,6 +116,11 @@ EventualMerge::Action EventualMerge::OnEntries(LogBatch batch) {
     return FetchEntries{members_[members_asked_++], wanted};
   members_asked_ = 0;
   if (!has_entry) return phase_ == Phase::kCatchUp ? NextDonor() : End{};
+  if (is_raft && Index(wanted.number) <= at_.applied.index) {
+    if (!KeepsEventualRows(batch.entries.front().kind)) return NextDonor();
+    donors_.front().position.applied.index = Index(wanted.number);  // as far as its rows go
+    return CatchUp();
+  }
   if (is_raft) return rebuild::Replay{{std::move(batch.entries.front())}};
   const std::uint64_t needed = goal_.Of(wanted.origin).value() - batch.before.seq.value();
   batch.origin_entries.resize(std::min<std::uint64_t>(batch.origin_entries.size(), needed));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/base/match.h"
+#include "engine/replica/digest_tally.h"
 #include "engine/rows/meta.h"
 
 namespace quorate {
@@ -94,6 +95,22 @@ std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
       return EventualMerge({own.applied, own.mode, own.merged}, member, skipped);
   }
   return std::nullopt;
+}
+
+// Whether a majority of the voters has other rows at the target's position.
+template <class Target>
+bool IsOutvoted(const Target& target, const std::optional<Target>& own, std::vector<Target> states,
+                const Configuration& members) {
+  if (own) states.push_back(*own);
+  const Index index = target.position.applied.index;
+  DigestTally tally(target.owner);
+  for (const Target& state : states) {
+    KvMeta meta;
+    if (state.position != target.position || !DecodeMeta(state.meta.bytes(), meta)) continue;
+    const NodeId witness = state.witness == NodeId() ? state.owner : state.witness;
+    tally.Add(state.owner, index, {Digest{meta.row_digest}, witness});
+  }
+  return tally.Compare(members, index) == DigestTally::Verdict::kDiverged;
 }
 
 // A switch changes which origin logs are merged, so a batch ends with it.
@@ -189,8 +206,13 @@ void StateRebuild::FailRound(const Logs& logs) {
     return member.meta.empty() || !own.configuration().IsVoter(member.owner) ||
            !LogsContinue(logs, own, member.position);
   };
+  // The other members' logs may not reach that voter, and they must not conclude that none does.
+  const bool reaches_state = std::ranges::any_of(round_->members, [&](const Target& member) {
+    return member.status == StateStatus::kInUse && !cannot_help(member);
+  });
   Lost& lost = lost_.at(round_->group);
-  lost.has_failed = !round_->is_inconclusive && own.state_fault() == StateFault::kLost;
+  lost.has_failed =
+      !round_->is_inconclusive && !reaches_state && own.state_fault() == StateFault::kLost;
   lost.is_impossible = lost.has_failed && std::ranges::all_of(round_->members, cannot_help);
   SOMETIMES(lost.is_impossible, "repair.rebuild_impossible");
   // A round can copy the whole state, so failing ones get only a share of the time.
@@ -296,9 +318,19 @@ void StateRebuild::BeginTarget(const Logs& logs) {
 }
 
 void StateRebuild::FailTarget(const Logs& logs) {
-  if (round_->targets.empty()) return BeginSurvey(logs);
-  round_->targets.pop_front();
-  BeginTarget(logs);
+  Round& round = *round_;
+  if (round.targets.empty()) return BeginSurvey(logs);
+  const StatePosition failed = round.targets.front().position;
+  round.targets.pop_front();
+  // Of two states in a later era, each may lack entries of the other, and this node can merge neither.
+  const bool starts_over = round.own && round.own->position.mode.era < failed.mode.era &&
+                           !round.targets.empty() &&
+                           !IsAtOrAfter(round.targets.front().position, failed);
+  if (!starts_over) return BeginTarget(logs);
+  round.targets.push_front(*round.own);
+  round.at.reset();
+  round.phase = Phase::kCopy;
+  Run(logs, rebuild::Begin{raft(logs).log().start().mode});
 }
 
 // ---- fetching rows ---------------------------------------------------------------------------------------------
@@ -323,6 +355,11 @@ void StateRebuild::BeginFill(const Logs& logs) {
 void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
   if (done.is_done && round_->merge && !round_->merge->skipped().empty())
     return ContinueMerge(logs, round_->merge->Start());
+  // A state that diverged before it was damaged is the last resort: its snapshots would replace the right rows.
+  if ((done.is_done || round_->merge) && !AwaitsBranch(logs, raft(logs)) &&
+      !lost_.at(round_->group).has_failed &&
+      IsOutvoted(round_->targets.front(), round_->own, round_->members, raft(logs).configuration()))
+    return FailTarget(logs);
   if (done.is_done) {
     round_->phase = Phase::kReplay;
     return ReplayNext(logs);
@@ -359,6 +396,7 @@ void StateRebuild::OnNoReply(const Logs& logs) {
   round_->request.reset();
   round_->is_inconclusive = true;
   if (round_->phase == Phase::kMerge) return FailRound(logs);
+  if (round_->phase == Phase::kAdvance) return OnReplayEnded(logs, false);
   return round_->phase == Phase::kSurvey ? SurveyNext(logs) : FillFromNext(logs);
 }
 
@@ -440,8 +478,8 @@ bool StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
       round_->request->entry != reply.wanted)
     return false;
   round_->request.reset();
-  ContinueMerge(logs, round_->merge->OnEntries(reply.batch));
-  return true;
+  const LogId log{group, reply.wanted.era, reply.wanted.origin};
+  return OnRead(logs, {round_->awaited, log, reply.batch});
 }
 
 // ---- replaying the logs ----------------------------------------------------------------------------------------
@@ -465,6 +503,15 @@ void StateRebuild::ReplayNext(const Logs& logs) {
       return;
     }
   }
+  // This node may lack the target's entries, or have lost its state before their era began.
+  if (target != nullptr && target->mode.era == at.mode.era) {
+    for (const OriginAt& last : target->merged.origins()) {
+      if (at.merged.Holds(last)) continue;
+      const LogPosition next{at.mode.era, last.origin, at.merged.Of(last.origin).value() + 1, {}};
+      round.request = Request{round.targets.front().owner, Payload(), next};
+      return SendRequest(logs);
+    }
+  }
   const Index upto = target != nullptr ? target->applied.index : own.LeastUsableState();
   if (at.applied.index >= upto) return OnReplayEnded(logs, true);
   if (upto > own.log().durable() || (target == nullptr && upto > own.commit()))
@@ -479,8 +526,7 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
     return true;
   }
   const StatePosition& at = *round_->at;
-  const std::optional<LogBounds> bounds = logs.BoundsOf(read.log);
-  if (!read.batch || !bounds) {
+  if (!read.batch || read.batch->size() == 0) {
     OnReplayEnded(logs, false);
     return true;
   }
@@ -498,10 +544,12 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
     return true;
   }
   const OriginId origin = read.log.origin;
-  OriginSeq upto =
-      logs.eras().Find({read.log.group, read.log.era})->era.logs().at(origin).durable();
-  if (target != nullptr && target->mode.era == at.mode.era)
-    upto = std::min(upto, target->merged.Of(origin));
+  OriginSeq upto;
+  if (target != nullptr && target->mode.era == at.mode.era) {
+    upto = target->merged.Of(origin);
+  } else if (logs.BoundsOf(read.log)) {
+    upto = logs.eras().Find({read.log.group, read.log.era})->era.logs().at(origin).durable();
+  }
   const OriginSeq merged = at.merged.Of(origin);
   if (batch.before.seq != merged || upto <= merged) {
     OnReplayEnded(logs, false);

@@ -75,7 +75,7 @@ class Rebuild : public testing::Test {
   void ExpectRepaired() {
     cluster_->Run(Seconds(10));
     for (const NodeId node : kNodes) {
-      ASSERT_EQ(HealthAt(node), ReplicaHealth::kOk) << "node " << node.value();
+      ASSERT_EQ(HealthAt(node), ReplicaHealth::kOk) << cluster_->raft(node, group_).Render();
       EXPECT_TRUE(cluster_->map(node).bad_key.empty());
       for (const auto& [key, value] : expected_) {
         const Outcome read =
@@ -207,13 +207,25 @@ TEST(EventualMergeStep, ADonorThatHasChangedMeanwhileEndsTheMerge) {
 }
 
 // Its rows may hold tombstones that this node has collected, and the writes that they had deleted would be merged again.
-TEST(EventualMergeStep, AMemberThatHasAppliedLessIsNoDonor) {
+TEST(EventualMergeStep, AMemberThatHasMissedAChangeOfRowsIsNoDonor) {
   StatePosition earlier;
   earlier.mode.mode = Mode::kEventual;
   StatePosition later = earlier;
   later.applied.index = Index(5);
   const Payload meta(std::string("meta"));
-  EXPECT_FALSE(EventualMerge(later, {{kB, meta, earlier}}).has_donors());
+  for (const EntryKind last :
+       {EntryKind::kSizedCommand, EntryKind::kCollect, EntryKind::kStrip, EntryKind::kLate}) {
+    EventualMerge merge(later, {{kB, meta, earlier}});
+    EventualMerge::Action action = merge.Start();
+    for (std::uint64_t index = 1; index <= 5; ++index) {
+      ASSERT_EQ(std::get<EventualMerge::FetchEntries>(action).first.number, index);
+      LogBatch batch;
+      batch.entries.push_back({Term(1), index == 5 ? last : EntryKind::kBarrier, {}});
+      action = merge.OnEntries(batch);
+    }
+    EXPECT_EQ(std::holds_alternative<rebuild::Operation>(action), IsCommand(last));
+  }
+  EXPECT_EQ(EventualMerge(later, {{kB, meta, earlier}, {kC, meta, later}}).donor(), kC);
   EXPECT_EQ(EventualMerge(earlier, {{kB, meta, later}, {kC, meta, earlier}}).donor(), kC);
 }
 
@@ -227,6 +239,74 @@ TEST_F(Rebuild, TwoStatesAreCombinedWhenTheIntactVoterLagsBehindTheirLogs) {
   cluster_->Boot(kC);
   ASSERT_LT(cluster_->raft(kC).log().last().index, cluster_->raft(kA).log().start().entry.index);
   ASSERT_LT(cluster_->raft(kC).log().last().index, cluster_->raft(kB).log().start().entry.index);
+  ExpectRepaired();
+}
+
+// Node A leads, and only the log of node B reaches node C.
+TEST_F(Rebuild, AMemberBehindTheLeadersLogSuppliesTheStateThatItHasRebuilt) {
+  Start(Compacting());
+  cluster_->options().log_keep = 1000;
+  cluster_->Restart(kB);
+  cluster_->Crash(kC);
+  cluster_->Run(Seconds(50));  // no entries are kept for it any more
+  for (char key = 'b'; key <= 'z'; ++key) Write({key}, "second");
+  for (const NodeId node : {kB, kA}) Damage(node, "m");
+  cluster_->Boot(kC);
+  Damage(kC, "a");
+  ASSERT_EQ(cluster_->LeaderOf(), kA);
+  ASSERT_LT(cluster_->raft(kC).log().last().index, cluster_->raft(kA).log().start().entry.index);
+  for (int i = 0; i < 200; ++i) {
+    cluster_->Run(Milliseconds(100));
+    ASSERT_NE(HealthAt(kA), ReplicaHealth::kUnrepairable);
+  }
+  ExpectRepaired();
+}
+
+// Only node C can compute "m", from entries of an era that it has never joined.
+TEST_F(Rebuild, AStateFromBeforeAnEventualEraCompletesAnyStateOfThatEra) {
+  for (const auto& [complete, other] : {std::pair(kA, kB), std::pair(kB, kA)}) {
+    expected_.clear();
+    Start(Compacting());
+    // The next entry is then not compacted.
+    while (cluster_->raft(kA).log().start().entry != cluster_->raft(kA).log().last())
+      Write("a", "first");
+    cluster_->Isolate(kC);
+    OutcomeOf(cluster_->Ask(kA, RequestKind::kSwitchMode, group_,
+                            Encode(SwitchMode{Mode::kEventual, 0})));
+    cluster_->Run(Seconds(1));
+    cluster_->Isolate(kA);
+    for (const NodeId node : {other, complete}) {
+      Write("m", "of node " + std::to_string(node.value()), node);
+      Write("c", "of node " + std::to_string(node.value()), node);
+      cluster_->Run(Milliseconds(10));
+    }
+    // That state can never match its digest.
+    cluster_->map(other)
+        .Raw(cluster_->host(other)->machine(group_)->space(), Table::kRow)
+        .erase("z");
+    for (const NodeId node : {kA, kB}) Damage(node, "m");
+    Damage(kC, "c");
+    cluster_->Heal();
+    ExpectRepaired();
+  }
+}
+
+// The diverged node is the first to start a rebuild, so the others would install its snapshot.
+TEST_P(RebuildInMode, AStateThatDivergedBeforeItWasDamagedIsOutvoted) {
+  Start(Compacting(), GetParam());
+  const StateMachine& machine = *cluster_->host(kC)->machine(group_);
+  KvMeta meta = machine.meta();
+  std::string& row = cluster_->map(kC).Raw(machine.space(), Table::kRow).at("d");
+  meta.row_digest -= DigestOfMapRow(Table::kRow, "d", row);
+  row.back() = '?';
+  meta.row_digest += DigestOfMapRow(Table::kRow, "d", row);
+  cluster_->map(kC).Raw(machine.space(), Table::kMeta).at(std::string(kMetaKey)) = EncodeMeta(meta);
+  cluster_->Isolate(kC);
+  Damage(kC, "z");
+  cluster_->Run(Milliseconds(700));
+  Damage(kB, "m");
+  Damage(kA, "a");
+  cluster_->Heal();
   ExpectRepaired();
 }
 
