@@ -22,7 +22,9 @@ bool HasGivenUpBranch(const DiskCopy& copy) {
 }
 
 // The keys of one eventual era can be merged, whatever their versions. Sessions and histories cannot.
-bool CanBeMerged(std::vector<DiskCopy> copies, const CopyContext& context) {
+// `copies`: without the bad rows that have an identical copy. For a key, only a digest could prove that, and a merge has none.
+bool CanBeMerged(std::vector<DiskCopy> copies, const std::vector<DiskCopy>& stored,
+                 const CopyContext& context) {
   const auto needs_identical_copy = [](const std::string& row) {
     const auto table = static_cast<Table>(row.front());
     return table == Table::kSession || table == Table::kSessionReply || IsHistoryTable(table) ||
@@ -38,6 +40,10 @@ bool CanBeMerged(std::vector<DiskCopy> copies, const CopyContext& context) {
       copy.state.reset();
     } else {
       eras.insert(copy.state->era);
+      const DiskCopy& whole = *std::ranges::find(stored, copy.node, &DiskCopy::node);
+      for (const std::string& row : whole.state->bad_rows) {
+        if (static_cast<Table>(row.front()) == Table::kRow) copy.state->bad_rows.insert(row);
+      }
     }
   }
   return eras.size() == 1 && !FindLoss(copies, context);
@@ -207,7 +213,7 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
     }
     if (HasGivenUpBranch(copy)) copy.state.reset();
   }
-  if (version >= kClusterVersion5 && CanBeMerged(repaired, context)) return true;
+  if (version >= kClusterVersion5 && CanBeMerged(repaired, all, context)) return true;
   for (DiskCopy& copy : repaired) {
     if (HasDamagedState(copy)) copy.state.reset();
   }
