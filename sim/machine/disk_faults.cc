@@ -12,11 +12,6 @@
 namespace quorate::sim {
 namespace {
 
-bool IsKeyOfOriginEntry(const std::string& key) {
-  const std::optional<LogKey> row = ParseLogKey(key);
-  return row && row->tag == LogTag::kOriginEntry;
-}
-
 bool RestoresOldMap(const ScheduleEntry& entry) {
   const auto* crash = std::get_if<CrashAction>(&entry.action);
   return crash != nullptr && crash->lose == Loss::kOldMap;
@@ -69,8 +64,7 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
     // A log is compacted past a hole, however short it is.
     if (store == StorePart::kLog) watch.eras().OnLogsLarge();
     // Reads report corrupt rows, but not the damage of segment files.
-    if (store == StorePart::kLog && disk_.segments() != nullptr &&
-        std::ranges::any_of(damage_.BadLogKeys(), IsKeyOfOriginEntry))
+    if (store == StorePart::kLog && disk_.segments() != nullptr)
       watch.late_writes().OnLogDamaged(id_);
   });
   shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
