@@ -29,6 +29,12 @@ std::string_view PartitionOf(std::string_view key) {
   return IsHistoryTable(kind) || kind == Table::kLate ? key.substr(0, table.size() + 1) : table;
 }
 
+bool IsLatePartition(std::string_view partition) {
+  return partition.size() > 1 &&
+         partition[partition.size() - 2] == static_cast<char>(Table::kLate) &&
+         TablePrefixOf(partition).size() + 1 == partition.size();
+}
+
 std::size_t SizeOfWrite(const KvRowView& write) {
   return write.key.size() + (write.value ? write.value->size() + write.suffix.size() : 0);
 }
@@ -254,6 +260,8 @@ PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow
   if (write.value && partition.ends_with(static_cast<char>(quorate::Table::kTombstone)) &&
       partition == TablePrefixOf(write.key))
     OnTombstone(partition);
+  // The first page of the late list, or a snapshot, would otherwise sort a whole drain's rows at once.
+  if (IsLatePartition(partition)) last_table_->second.SortSome();
   return &row;
 }
 
