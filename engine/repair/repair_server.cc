@@ -64,10 +64,13 @@ void RepairServer::Finish(const Logs& logs) {
 void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch) {
   if (!logs.BoundsOf({request.log.group})) return;  // the namespace was dropped
   Raft& raft = logs.raft(request.log);
-  if (batch.size() == 0 || !logs.BoundsOf(request.log))
+  const std::optional<LogBounds> bounds = logs.BoundsOf(request.log);
+  const std::uint64_t last = request.wanted.number + batch.size() - 1;
+  // An origin's log may have adopted a shorter branch during the read.
+  if (batch.size() == 0 || !bounds || (!request.log.is_raft() && last > bounds->last))
     return raft.Send(logs.step(), request.from,
                      ReplyWithoutEntry(logs, request.log, request.wanted));
-  const PersistSeq after = logs.WriteOf(request.log, request.wanted.number + batch.size() - 1);
+  const PersistSeq after = logs.WriteOf(request.log, last);
   raft.Send(logs.step(), request.from,
             RepairReply{request.wanted, RepairVerdict::kEntries, raft.term(), 0, std::move(batch)},
             after);
