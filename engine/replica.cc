@@ -428,9 +428,10 @@ void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
   if (log_repair_.OnRead(logs, batch)) return;
   if (!read.ok && logs.BoundsOf(batch.log)) OnUnreadable(context, batch.log);
   if (stopped_ || repair_server_.OnRead(logs, batch) || fork_repair_.OnRead(logs, batch) ||
-      state_rebuild_.OnRead(logs, batch) || !read.ok)
+      state_rebuild_.OnRead(logs, batch))
     return;
-  modes_.eras().OnOriginRead(context, read);
+  if (read.ok) return modes_.eras().OnOriginRead(context, read);
+  if (batch.anchor) logs.ReadPastGap(batch.log, *batch.anchor);
 }
 
 void Replica::OnUnreadable(ReplicaContext& context, const LogId& log) {

@@ -120,6 +120,19 @@ void Logs::RetryReads(const LogId& log) const {
   context_.groups.Touch(log.group);
 }
 
+void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
+  if (!anchor.entry || !BoundsOf(log).value_or(LogBounds()).Contains(anchor.place.seq.value()))
+    return;
+  EraSlot& slot = *SlotOf(log);
+  for (const OriginPlace& tip : slot.era.TipsOfPeers(log.origin)) {
+    if (!anchor.Confirms(tip)) continue;
+    SOMETIMES(true, "repair.read_past_gap");
+    return eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
+      era.OnLogRead(in, log.origin, tip, {*anchor.entry});
+    });
+  }
+}
+
 void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
   Raft& group = raft(log);
   if (log.is_raft()) {

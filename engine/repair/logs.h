@@ -73,6 +73,9 @@ class Logs {
   std::uint64_t Rewrite(const LogId& log, std::uint64_t first, LogBatch batch) const;
   // Lets replication and the state machine repeat their failed reads.
   void RetryReads(const LogId& log) const;
+  // Reading an origin's entry needs the place before it, which is stored with the previous entry. If that one is unreadable, a peer
+  // whose log ends there supplies the place. The log need not exist.
+  void ReadPastGap(const LogId& log, const GapAnchor& anchor) const;
   // Compacts what the state store holds. `peer_start`: a peer has compacted this origin log up to there.
   void Compact(const LogId& log, const OriginPlace& peer_start) const;
   void RequestSnapshot(const LogId& log) const;

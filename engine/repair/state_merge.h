@@ -6,6 +6,7 @@
 //     2. takes the donor's rows for the gaps, and confirms that the donor has not changed meanwhile;
 //     3. merges again what the donor lacks. That leaves all other rows as they are.
 //   Step 3 brings no deleted key back: a collection covers only entries that the donor had merged before it applied it.
+//   Donors that have applied less come last, and count only if the Raft entries that they lack change no row.
 // Invariants: after step 3, each row outside the remaining gaps is that of an intact replica at the same position.
 // Source: docs/internals/repair.md.
 #pragma once

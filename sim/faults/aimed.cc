@@ -81,22 +81,6 @@ bool EndsItsLog(const KvImage& log, const std::string& key) {
           other->origin != own->origin);
 }
 
-// Whether an origin's entry would be damaged in several logs, and intact in none. The states have its writes, but the entries after
-// it may never spread (docs/operate/production.md).
-bool DamagesEveryLog(const Machines& machines, const DataLoss::Hit& hit) {
-  return std::ranges::any_of(hit.log_keys, [&](const std::string& key) {
-    const std::optional<LogKey> row = ParseLogKey(key);
-    if (!row || row->tag != LogTag::kOriginEntry) return false;
-    bool is_damaged_elsewhere = false;
-    for (const auto& machine : machines) {
-      if (machine->id() == hit.node || !machine->disk().log.rows().contains(key)) continue;
-      if (!machine->disk_faults().damage().BadLogKeys().contains(key)) return false;
-      is_damaged_elsewhere = true;
-    }
-    return is_damaged_elsewhere;
-  });
-}
-
 }  // namespace
 
 AimedFaults::AimedFaults(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
@@ -262,7 +246,7 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   DataLoss::Hit hit{node};
   if (const auto* damage = std::get_if<DamageAction>(&action)) {
     hit = HitOf(*damage);
-    if (shared_.data_loss.WouldLoseLastCopy(hit) || DamagesEveryLog(machines_, hit)) return false;
+    if (shared_.data_loss.WouldLoseLastCopy(hit)) return false;
   } else if (DestroysData(action)) {
     const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
@@ -307,8 +291,7 @@ void AimedFaults::InjectDamage(FaultId id, const PlannedDamage& planned) {
   for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
     DamageAction damage{planned.node, planned.store, planned.salt + draw};
     AimDamage(damage);
-    const DataLoss::Hit hit = HitOf(damage);
-    if (shared_.data_loss.WouldLoseLastCopy(hit) || DamagesEveryLog(machines_, hit)) continue;
+    if (shared_.data_loss.WouldLoseLastCopy(HitOf(damage))) continue;
     Apply(id, damage, planned.scrub_after_ns);
     return;
   }

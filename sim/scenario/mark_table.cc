@@ -327,6 +327,8 @@ const std::vector<KnownMark>& KnownMarks() {
        "a node refused a peer's copy of an entry as part of another branch"},
       {"repair.read_error_after_write",
        "a read error followed the write of a batch, so its answer had to wait"},
+      {"repair.read_past_gap",
+       "a node read the intact entry after a damaged one, for a peer whose log ends there"},
       {"repair.rebuild_impossible", "a node concluded that no member can rebuild a state"},
       {"repair.restart_for_given_up_state",
        "a node restarted because a state that it had given up could be read again"},

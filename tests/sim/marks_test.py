@@ -16,7 +16,8 @@ CALLED = re.compile(r'\b(?:SOMETIMES|ReachMark)\s*\(|\bMark\s*\(\s*shared_?\s*,'
 # Where the three are declared, not called.
 DECLARATIONS = {'engine/base/check.h', 'engine/base/check.cc', 'sim/shared/shared.h'}
 BEYOND_THE_STANDARD_SUITE = {'fork.beyond_repair', 'mode.ended_with_other_rows', 'repair.restart_for_given_up_state',
-                             'era.unreplicated_limit_reached', 'fork.branch_merged', 'repair.other_branch_refused'}
+                             'era.unreplicated_limit_reached', 'fork.branch_merged', 'repair.other_branch_refused',
+                             'repair.read_past_gap'}
 
 
 def marks_of(root):
