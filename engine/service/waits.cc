@@ -6,6 +6,18 @@
 #include "engine/service/fallback_gate.h"
 
 namespace quorate::service {
+namespace {
+
+// The entry that has ended the token's era without some members, or 0. These lack the era's writes until they hold it.
+Index EndWithAbsentees(const Raft& raft, const Payload& token) {
+  Token seen;
+  if (raft.late().eras.empty() || token.empty() || !Decode(token.bytes(), seen)) return {};
+  const LateEra* const era = raft.late().Find(seen.era);
+  return era != nullptr && ModeOfEra(raft.mode(), seen.era) == Mode::kEventual ? era->since
+                                                                               : Index();
+}
+
+}  // namespace
 
 void Waits::ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
                         GroupId group, const Payload& token) {
@@ -47,6 +59,8 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
   // A late write is replicated by the entry that decides it.
   const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token);
   if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
+  if (raft != nullptr)
+    wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));
   const std::size_t count =
       is_late ? 0 : replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
   const bool may_learn_more =

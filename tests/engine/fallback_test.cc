@@ -339,6 +339,20 @@ TEST_F(FallbackService, ATokenWaitsAlthoughItsConnectionHasSeenALaterEra) {
   EXPECT_EQ(Shown(Call(read)), "v");
 }
 
+TEST_F(FallbackService, AWaitDoesNotCountAMemberThatASwitchLeavesOutMeanwhile) {
+  Connect(kPeer);
+  Call(SwitchNamespace{kGroup, Mode::kEventual, {}});
+  cluster_.Run(Seconds(1));
+  Isolate();
+  ASSERT_EQ(Set("k", "v"), "ok");
+  service_->Submit(client_, AwaitReplicas{2, Seconds(3)});
+  Turn();
+  const ConnectionId waiting = std::exchange(client_, service_->Open());
+  Call(SwitchNamespace{kGroup, Mode::kStrong, {}, {kSelf}});
+  EXPECT_EQ(std::get<Replicas>(Await(waiting).body).count, 1U);
+  EXPECT_EQ(cluster_.host(kPeer)->replica().group(kGroup)->mode().mode, Mode::kStrong);
+}
+
 TEST_F(FallbackService, AFullOverlayRefusesWritesUntilItDrains) {
   cluster_.options().max_fallback_bytes = 2000;
   Restart();
