@@ -4,7 +4,7 @@
 //   out, or by a node in fallback. An era is *open* while its late writes are accepted: while a member has a *debt* in it, or
 //   while it is the current one and allows fallback. A *cursor* is the last decided entry of one origin's log.
 // Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest kMaxEras
-//   strong ones with a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
+//   with absentees or a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
 //   No era is open while there is a history.
 // Stored: part of the meta row; needs cluster version 6.
 #pragma once
