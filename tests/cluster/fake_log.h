@@ -108,6 +108,10 @@ class FakeLog final : public LogPort {
          at <= request.last.value() && !damaged_.contains({request.group, request.origin, at});
          ++at)
       read.entries.push_back(log.entries.at(at - 1 - log.before.seq.value()));
+    // As in the real store, the previous entry holds the place before the first.
+    if (read.before.seq > log.before.seq &&
+        damaged_.contains({request.group, request.origin, read.before.seq.value()}))
+      read.entries.clear();
     read.ok = !read.entries.empty();
     for (std::uint64_t at = request.first.value();
          at <= request.last.value() && read.entries.empty(); ++at) {

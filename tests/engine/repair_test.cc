@@ -205,6 +205,45 @@ TEST_F(UncachedRepair, TheOriginStopsIfItsStateNoLongerHasTheWrite) {
   EXPECT_EQ(ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
 }
 
+// No row has the damaged write any more, and the restarted nodes have not merged it.
+TEST_F(UncachedRepair, EntriesSpreadPastOneThatIsDamagedInEveryLog) {
+  for (int i = 0; i < 100; ++i) Write(kC, "k", kEventual);
+  cluster_.Run(Milliseconds(100));
+  const std::uint64_t damaged = LastEntry();
+  for (const NodeId node : {kA, kB}) cluster_.Crash(node);
+  for (const char* key : {"k", "alone"}) Write(kC, key, kEventual);
+  for (const NodeId node : {kA, kB}) {
+    cluster_.log(node).Damage(kEventual, damaged, OriginId(3));
+    cluster_.Boot(node);
+  }
+  DamageAndHeal(damaged, damaged);
+  for (const NodeId node : {kA, kB, kC}) {
+    EXPECT_TRUE(Has(node, "alone", kEventual));
+    EXPECT_FALSE(IsRepairing(node));
+  }
+}
+
+// The peers remember that node A has held more, and it cannot merge what it still has.
+TEST_F(UncachedRepair, ARestoredNodeWithADamagedEntryReceivesASnapshot) {
+  cluster_.options().era.drop_every = 10;
+  cluster_.options().era.collect_every = Milliseconds(200);
+  RestartAll();
+  Write(kC, "first", kEventual);
+  cluster_.Run(Seconds(1));
+  const Cluster::Disk old_disk = cluster_.CopyDisk(kA);
+  for (int i = 0; i < 20; ++i) Write(kC, "k", kEventual);
+  cluster_.Run(Seconds(3));
+  Write(kC, "acknowledged", kEventual);
+  cluster_.Run(Seconds(1));
+  cluster_.RestoreDisk(kA, old_disk);
+  Write(kC, "last", kEventual);
+  cluster_.log(kA).Damage(kEventual, 1, OriginId(3));
+  cluster_.Boot(kA);
+  cluster_.Run(Seconds(10));
+  for (const char* key : {"first", "last"}) EXPECT_TRUE(Has(kA, key, kEventual));
+  EXPECT_FALSE(IsRepairing(kA));
+}
+
 OriginEntry EntryAt(std::uint64_t ms, const std::vector<EventualWrite>& writes) {
   return {Stamp(ms << kCounterBits), Payload(EncodeWrites(writes))};
 }
