@@ -78,12 +78,15 @@ void LeadershipRules::OnStep(const GroupStep& step) {
     transfer_.reset();
     failed_ = {};
     full_since_ = kNever;
+    leads_since_ = step.now.mono;
   }
+  if (step.raft.leader() != NodeId() && !step.raft.leads()) ordered_.clear();
   const Leader* const leader = step.raft.leadership();
   if (leader == nullptr) return;
   CheckLeaderDuties(step, *leader);
   const MonoTime now = step.now.mono;
   const NodeId target = leader->transfer ? leader->transfer->target : NodeId();
+  if (leader->transfer && leader->transfer->ordered) Insert(ordered_, target);
   if (transfer_ && target != transfer_->target) {
     failed_ = {transfer_->target, now};
     transfer_.reset();
@@ -115,7 +118,11 @@ const Progress* LeadershipRules::FindSuccessor(const GroupStep& step) const {
                             step.replica.peers().DiskOf(peer.node) == DiskCondition::kHealthy;
     const bool replies = step.replica.IsLinkedWith(peer.node) &&
                          step.now.mono - peer.there_at() < step.options().election_timeout_min;
-    if (is_healthy && replies && Contains(step.raft.configuration().incoming, peer.node) &&
+    const bool has_just_lost =
+        Contains(ordered_, peer.node) &&
+        step.now.mono - leads_since_ < step.options().election_timeout_max * 4;
+    if (is_healthy && replies && !has_just_lost &&
+        Contains(step.raft.configuration().incoming, peer.node) &&
         !HasJustFailed(step, peer.node) && peer.match > (best == nullptr ? Index() : best->match))
       best = &peer;
   }
@@ -133,10 +140,12 @@ void LeadershipRules::CheckTransferStart(const GroupStep& step, NodeId target) c
                   "hands over to n", target, ", which cannot take over");
   if (peer == nullptr || !IsOrderedToAnyVoter(step)) return;
   const Progress* const best = FindSuccessor(step);
-  kLeadershipRule(step,
-                  !HasJustFailed(step, target) &&
-                      (best == nullptr || (best->match <= peer->match && !peer->lacks_space)),
-                  "chooses n", target, ", which is not the best successor");
+  kLeadershipRule(
+      step,
+      !HasJustFailed(step, target) &&
+          (best == nullptr ||
+           ((best->match <= peer->match || Contains(ordered_, best->node)) && !peer->lacks_space)),
+      "chooses n", target, ", which is not the best successor");
 }
 
 void LeadershipRules::CheckTransferIsNotDue(const GroupStep& step) {

@@ -23,7 +23,9 @@ class LeadershipRules {
   void CheckTransferIsNotDue(const GroupStep& step);
   void CheckCampaign(const GroupStep& step);
 
+  NodeSet ordered_;  // to campaign, since another node last led
   // Of this leadership:
+  MonoTime leads_since_;
   std::optional<Handover> transfer_;  // and when it began
   Handover failed_;                   // and when it was aborted
   MonoTime full_since_ = kNever;      // while it has a successor and starts no transfer
