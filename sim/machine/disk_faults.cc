@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/check/late_writes.h"
 #include "sim/check/limits.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
@@ -63,9 +62,6 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
     watch.eras().OnMapLost(id_);
     // A log is compacted past a hole, however short it is.
     if (store == StorePart::kLog) watch.eras().OnLogsLarge();
-    // Reads report corrupt rows, but not the damage of segment files.
-    if (store == StorePart::kLog && disk_.segments() != nullptr)
-      watch.late_writes().OnLogDamaged(id_);
   });
   shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
   shared_.trace.FoldAll(id_.value(), salt);

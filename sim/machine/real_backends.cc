@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+#include "sim/check/late_writes.h"
+#include "storage/keys.h"
 #include "storage/rows.h"
 
 namespace quorate::sim {
@@ -27,6 +29,15 @@ bool MayDamageDisks(const RunConfig& config) {
 // A repaired Raft entry differs from the original in its first field, the chain, and so in its seal.
 std::string_view WithoutChecksums(std::string_view row) {
   return row.size() < 2 * kSealBytes ? row : row.substr(kSealBytes, row.size() - 2 * kSealBytes);
+}
+
+// Reads report corrupt rows to the checks, but not the damage of segment files.
+void ReportBadOriginEntries(Shared& shared, NodeId node, const std::set<std::string>& bad_keys) {
+  const bool has_entry = std::ranges::any_of(bad_keys, [](const std::string& key) {
+    const std::optional<LogKey> row = ParseLogKey(key);
+    return row && row->tag == LogTag::kOriginEntry;
+  });
+  if (has_entry) shared.Watch([&](Invariants& watch) { watch.late_writes().OnLogDamaged(node); });
 }
 
 }  // namespace
@@ -154,6 +165,7 @@ std::vector<std::string> SegmentBackend::KeysAt(std::uint64_t salt) const {
 bool SegmentBackend::Damage(std::uint64_t salt) {
   if (log_ == nullptr) return false;
   for (std::string& key : KeysAt(salt)) bad_keys_.insert(std::move(key));
+  ReportBadOriginEntries(shared_, node_, bad_keys_);
   Choice choice(salt, "segment.damage", 0);
   const bool hits_mirror = choice.Below(8) == 0;
   if (!(hits_mirror ? files_.mirror() : files_.main()).Inject(choice)) return false;
@@ -235,6 +247,7 @@ void SegmentBackend::OnRecoveredFromDamage(const KvReader& recovered) {
     if (row == rows.end() || WithoutChecksums(row->second) != WithoutChecksums(value))
       bad_keys_.insert(key);
   }
+  ReportBadOriginEntries(shared_, node_, bad_keys_);
 }
 
 // ---- the write buffer ----------------------------------------------------------------------------------
