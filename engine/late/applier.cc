@@ -71,11 +71,14 @@ void LateApplier::EndEntry() {
 // The cursors tell a restored node which of its eventual writes are new, and that its fallback writes are listed.
 void LateApplier::ForgetClosedEras() {
   const auto is_branch = [](const LateCursor& cursor) { return cursor.branch != NodeId(); };
-  std::size_t kept = 0;
+  // Counted apart, or a new branch cursor of an old strong era could be forgotten at once.
+  std::size_t kept_strong = 0;
+  std::size_t kept_eventual = 0;
   for (auto era = state_.eras.end(); era != state_.eras.begin();) {
     --era;
     if (!era->debtors.empty() || era->era == meta_.mode.era) continue;
     const bool is_needed = !IsStrongEra(era->era) || std::ranges::any_of(era->cursors, is_branch);
+    std::size_t& kept = IsStrongEra(era->era) ? kept_strong : kept_eventual;
     if (!is_needed || ++kept > LateState::kMaxEras) era = state_.eras.erase(era);
   }
 }
