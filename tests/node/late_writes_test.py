@@ -187,6 +187,7 @@ class LateWritesTest(unittest.TestCase):
         self.client(3, 'carts').retry('KV.PUT', 'before', 'copy', 'W', 'all')
         self.partition(3)
         self.switch_without_3()
+        self.wait_for_events(1, 'late.owed')
         process = self.cluster.processes[3]
         process.send_signal(signal.SIGSTOP)  # peers refuse a copy from an earlier boot
         os.waitpid(process.pid, os.WUNTRACED)
