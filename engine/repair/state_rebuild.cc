@@ -210,10 +210,17 @@ void StateRebuild::FailRound(const Logs& logs) {
   const bool reaches_state = std::ranges::any_of(round_->members, [&](const Target& member) {
     return member.status == StateStatus::kInUse && !cannot_help(member);
   });
+  const auto is_outvoted = [&](const Target& state) {
+    return IsOutvoted(state, round_->own, round_->members, own.configuration());
+  };
   Lost& lost = lost_.at(round_->group);
+  const bool has_last_resort =
+      !lost.has_failed && ((round_->own && is_outvoted(*round_->own)) ||
+                           std::ranges::any_of(round_->members, is_outvoted));
   lost.has_failed =
       !round_->is_inconclusive && !reaches_state && own.state_fault() == StateFault::kLost;
-  lost.is_impossible = lost.has_failed && std::ranges::all_of(round_->members, cannot_help);
+  lost.is_impossible =
+      lost.has_failed && !has_last_resort && std::ranges::all_of(round_->members, cannot_help);
   SOMETIMES(lost.is_impossible, "repair.rebuild_impossible");
   // A round can copy the whole state, so failing ones get only a share of the time.
   const MonoTime now = logs.step().now.mono;
