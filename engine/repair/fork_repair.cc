@@ -12,6 +12,12 @@ constexpr Duration kForkAlarmLasts = Seconds(10);
 // Several times the pause between two tips.
 Duration ForkLasts(const EraOptions& options) { return options.notice * 64; }
 
+// A connection can outlast its peer.
+bool IsUnreachableForRepair(const StepContext& step, NodeId peer) {
+  return step.peers.SessionOf(peer) == LinkSession() ||
+         !step.peers.HeardSince(peer, step.now.mono - ForkLasts(step.options.era) / 2);
+}
+
 // A refresh names the version of its value. If that value is republished too, its version changes, so the refresh becomes a put.
 Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) {
   EventualWrites writes;
@@ -66,8 +72,7 @@ void ForkRepair::OnTimer(const Logs& logs) {
       // A peer that is cut off cannot show the fork again, and the log must not be compacted meanwhile.
       for (const auto& one : era.forks().table()) {
         const auto [peer, origin] = one.first;
-        const bool is_cut_off = step.peers.SessionOf(peer) == LinkSession() ||
-                                !step.peers.HeardSince(peer, now - ForkLasts(in.options) / 2);
+        const bool is_cut_off = IsUnreachableForRepair(step, peer);
         if (is_cut_off && Contains(in.members, peer)) era.forks().Add(peer, origin, now);
       }
       era.forks().RemoveFoundBefore(now - ForkLasts(in.options));
@@ -126,7 +131,7 @@ void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
     if (!fork.peers_tip || fork.is_beyond_repair ||
         !(Yields(logs, slot.era, peer, *fork.peers_tip) ||
           ReplacesLostMaker(logs, slot, *fork.peers_tip)) ||
-        logs.step().peers.SessionOf(peer) == LinkSession())
+        IsUnreachableForRepair(logs.step(), peer))
       continue;
     job_ = Job{.log = {slot.group, slot.era.era(), origin},
                .peer = peer,
@@ -148,7 +153,7 @@ EraSlot* ForkRepair::SlotOfJob(const Logs& logs) {
   if (!job_) return nullptr;
   EraSlot* const slot = logs.eras().Find({job_->log.group, job_->log.era});
   if (slot != nullptr && slot->era.forks().Has(job_->peer, job_->log.origin) &&
-      logs.step().peers.SessionOf(job_->peer) != LinkSession() &&
+      !IsUnreachableForRepair(logs.step(), job_->peer) &&
       logs.BoundsOf(job_->log)->start < job_->next)
     return slot;
   EndJob(logs);

@@ -323,6 +323,20 @@ TEST(Fork, PeersRepairItWhileTheRestoredNodeIsAway) {
   cluster.ExpectHealed();
 }
 
+TEST(Fork, TheRepairTurnsToAnotherPeerIfOneFallsSilent) {
+  ForkedCluster cluster;
+  cluster.ForkNodeC(8, 2);
+  cluster.nodes.Heal();
+  NodeId silent;
+  cluster.RunLosing(Seconds(12), [&silent](const Cluster::Packet& packet) {
+    if (silent == NodeId() && std::holds_alternative<RepairRequest>(packet.message.message))
+      silent = packet.to;
+    return packet.from == silent || packet.to == silent;
+  });
+  EXPECT_EQ(cluster.Read(silent == kA ? kB : kA, "alone1"), "v");
+  EXPECT_EQ(cluster.Read(kC, "forgotten7"), "v");
+}
+
 TEST(Fork, TheOnlyNodeWithTheOldBranchLagsBehindTheCompactedRaftLog) {
   Options options = Cluster::TestOptions();
   options.snapshot_every = 1;
