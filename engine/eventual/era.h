@@ -293,8 +293,8 @@ class Era {
   std::ptrdiff_t CountAdoptedBy(NodeId peer) const;
   std::optional<OriginPlace> BranchAdoptedByPeer(OriginId origin) const;
   // Whether the peer's state may replace this node's: its tips show that it is of this node's branches.
-  bool AcceptsStateOf(NodeId peer, bool expects_tips,
-                      absl::FunctionRef<bool(OriginId)> is_own) const;
+  bool AcceptsStateOf(NodeId peer, bool expects_tips, absl::FunctionRef<bool(OriginId)> is_own,
+                      bool is_voter = true) const;
   // Makes a first entry if the own log has none. It tells the peers that this node's former origins have ended.
   void AnnounceOrigin(EraContext& context);
   // While they are held, clients' writes wait.

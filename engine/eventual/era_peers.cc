@@ -335,8 +335,8 @@ std::optional<OriginPlace> Era::BranchAdoptedByPeer(OriginId origin) const {
 
 // The tip of a busy origin is often ahead of this node's log, where it cannot be compared. So only an adopted branch, which no
 // longer grows, needs proof. After a skip, it is enough that a tip past the skipped entries shows no fork.
-bool Era::AcceptsStateOf(NodeId node, bool expects_tips,
-                         absl::FunctionRef<bool(OriginId)> is_own) const {
+bool Era::AcceptsStateOf(NodeId node, bool expects_tips, absl::FunctionRef<bool(OriginId)> is_own,
+                         bool is_voter) const {
   const auto peer = std::ranges::find(peers_, node, &Peer::node);
   return std::ranges::all_of(logs_, [&](const auto& one) {
     const auto& [origin, log] = one;
@@ -353,7 +353,11 @@ bool Era::AcceptsStateOf(NodeId node, bool expects_tips,
         tip.last.seq < log.last().seq)
       return false;
     // A state of another branch would hide entries of this node's log until the node yields.
-    if (relation == Forks::Relation::kForked || forks_.Has(node, origin)) return false;
+    if (relation == Forks::Relation::kForked || forks_.Has(node, origin)) {
+      // A learner serves no client, and cannot republish its newer branch before it has a state and a vote.
+      return !is_voter && !IsAdopted(origin) && !is_own(origin) &&
+             tip.last.stamp < log.last().stamp;
+    }
     return !log.lacks() || tip.last.seq >= log.dropped().seq;
   });
 }
@@ -617,8 +621,9 @@ void Era::Notify(EraContext& context, Peer& peer) {
     if (peer.has_reported && peer.tips_at != kTipsInEveryReport)
       peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
     for (const auto& [origin, log] : logs_) {
-      const std::optional<OriginPlace> last = log.PlaceAt(log.durable());
-      if (last && last->seq > OriginSeq()) have.tips.push_back({origin, *last, IsAdopted(origin)});
+      const OriginPlace last = log.KnownPlaceUpTo(log.durable());
+      if (last.seq == log.durable() && last.seq > OriginSeq())
+        have.tips.push_back({origin, last, IsAdopted(origin)});
     }
     if (context.relays_progress) have.progress = ProgressOfPeers();
   }

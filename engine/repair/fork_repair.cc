@@ -34,8 +34,9 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
 
 bool IsLostOrSilent(const Logs& logs, NodeId node) {
   const StepContext& step = logs.step();
+  const MonoTime since = step.now.mono - ForkLasts(step.options.era);
   return logs.context().catalogue.IsLost(node) ||
-         !step.peers.HeardSince(node, step.now.mono - ForkLasts(step.options.era));
+         (step.clock.started_at() <= since && !step.peers.HeardSince(node, since));
 }
 
 // A maker that is lost or silent cannot yield first, so a voter with its newer branch does.

@@ -19,8 +19,8 @@ Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incomi
     const auto found = context.catalogue.origins().find(origin);
     return found != context.catalogue.origins().end() && found->second.node == context.self();
   };
-  const bool accepts =
-      slot.era.AcceptsStateOf(incoming.from, step.version >= kClusterVersion4, is_own);
+  const bool accepts = slot.era.AcceptsStateOf(incoming.from, step.version >= kClusterVersion4,
+                                               is_own, Contains(slot.voters, context.self()));
   const std::ptrdiff_t adopted = slot.era.CountAdoptedBy(incoming.from);
   if (!slot.incoming || slot.incoming->generation != incoming.generation)
     slot.incoming = {.generation = incoming.generation, .adopted = accepts ? adopted : 0};

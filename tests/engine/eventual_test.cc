@@ -447,7 +447,7 @@ TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
   EXPECT_TRUE(accepts(last));
 }
 
-TEST(EraAlone, RefusesAStateOfAnOlderBranch) {
+TEST(EraAlone, OnlyALearnerAcceptsAStateOfAnOlderBranch) {
   const OriginId forked(1);
   const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
   const RecoveredOrigin log{.origin = forked, .dropped = {}, .last = last, .merged = last.seq};
@@ -455,7 +455,9 @@ TEST(EraAlone, RefusesAStateOfAnOlderBranch) {
   lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
   const EraHave report{.have = {}, .tips = {{forked, {last.seq, Stamp(40), Digest{2}}}}};
   lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-  EXPECT_FALSE(lone.era.AcceptsStateOf(kB, true, [](OriginId) { return false; }));
+  const auto is_own = [](OriginId) { return false; };
+  EXPECT_FALSE(lone.era.AcceptsStateOf(kB, true, is_own));
+  EXPECT_TRUE(lone.era.AcceptsStateOf(kB, true, is_own, /*is_voter=*/false));
 }
 
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
