@@ -647,7 +647,7 @@ class Era {
   std::uint64_t adoptions_ = 0;  // in this boot
   bool has_lost_own_entries_ = false;
   OriginId restored_origin_;  // the own origin of which this disk had lost entries
-  OriginAt republished_;      // the end of the own log when that origin's branch was given up
+  OriginAt republished_;      // the end of the own log after republishing or giving up a branch
   bool holds_writes_ = false;
 };
 

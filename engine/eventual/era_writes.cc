@@ -75,6 +75,8 @@ std::optional<VersionVector> Era::RefreshFloor() const {
 }
 
 bool Era::MayWrite(const EraContext& context) const {
+  // Republished entries are not prepared, so a write finds them only in the state.
+  if (republished_.origin == own_ && logs_.at(own_).merged() < republished_.seq) return false;
   return !holds_writes_ && !has_lost_own_entries_ &&
          (context.own == own_ || context.own == OriginId());
 }
@@ -108,6 +110,7 @@ bool Era::MayRepublish(const EraContext& context) const {
 void Era::Republish(EraContext& context, std::span<const OriginEntry> entries) {
   REQUIRE(MayRepublish(context));
   Append(context, own_, entries);
+  republished_ = {own_, have_.Of(own_)};
   deleted_ = std::max(deleted_, entries.back().stamp);  // maybe
 }
 
