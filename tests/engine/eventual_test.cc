@@ -460,6 +460,23 @@ TEST(EraAlone, OnlyALearnerAcceptsAStateOfAnOlderBranch) {
   EXPECT_TRUE(lone.era.AcceptsStateOf(kB, true, is_own, /*is_voter=*/false));
 }
 
+TEST(EraAlone, AWriteWaitsUntilRepublishedEntriesAreMerged) {
+  const OriginId own(3);
+  LoneEra lone{Era(kA, own, 0, {}, Stamp()), {kA, kB}};
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  const EraOut before = lone.Step(true, [&](EraContext& context) {
+    context.own = own;
+    const OriginEntry entry{Stamp(1), {}};
+    lone.era.Republish(context, {&entry, 1});
+    lone.era.OnPersisted(context.write);
+    lone.era.OnWrite(context, {RequestId(1), {}, kOneCopy, {}, context.now + Seconds(1)});
+  });
+  EXPECT_TRUE(before.prepares.empty());
+  const EraOut after = lone.Step(
+      true, [&](EraContext& context) { lone.era.OnMerged(context, own, OriginSeq(1), {}); });
+  EXPECT_EQ(after.prepares.size(), 1U);
+}
+
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
 TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {
   EraOptions options;
