@@ -24,7 +24,14 @@ std::size_t CountHolders(const Raft& raft, const Era* era, const Payload& token,
   // The state that an era begins with contains all writes of earlier eras.
   if (raft.mode().mode == Mode::kEventual && Decode(token.bytes(), seen)) {
     if (era == nullptr) return 0;  // the state was discarded
-    return era->HoldersOf(seen.era == era->era() ? seen.seen : VersionVector());
+    if (seen.era != era->era()) seen.seen = {};
+    const std::size_t holders = era->HoldersOf(seen.seen);
+    if (raft.late().list.count == 0) return holders;
+    // Late writes are the exception: only the Raft log replicates their records.
+    NodeSet current = raft.configuration().Members();
+    Remove(current, raft.self());
+    for (const NodeId node : era->Behind(~std::uint64_t{0}, commit)) Remove(current, node);
+    return std::min(holders, current.size() - era->Lacking(current, seen.seen).size());
   }
   // The voters may have changed since the write was committed.
   const Index decided = std::max(commit, raft.log().start().entry.index);

@@ -17,6 +17,11 @@ Index EndWithAbsentees(const Raft& raft, const Payload& token) {
                                                                                : Index();
 }
 
+// An eventual era serves a connection before its late writes are decided, and its token then no longer names them.
+bool DrainsIntoEventualEra(const Replica& replica, GroupId group) {
+  return replica.era(group) != nullptr && replica.late().Pending(group).entries > 0;
+}
+
 }  // namespace
 
 void Waits::ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
@@ -57,7 +62,8 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
   auto& wanted = std::get<Holders>(wait.what);
   const Raft* const raft = replica.group(wanted.group);
   // A late write is replicated by the entry that decides it.
-  const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token);
+  const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token) ||
+                       DrainsIntoEventualEra(replica, wanted.group);
   if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
   if (raft != nullptr)
     wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));

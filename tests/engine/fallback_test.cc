@@ -353,6 +353,27 @@ TEST_F(FallbackService, AWaitDoesNotCountAMemberThatASwitchLeavesOutMeanwhile) {
   EXPECT_EQ(cluster_.host(kPeer)->replica().group(kGroup)->mode().mode, Mode::kStrong);
 }
 
+TEST_F(FallbackService, AWaitInALaterEventualEraCountsOnlyCopiesOfTheLateRecords) {
+  Enter();
+  ASSERT_EQ(Set("k", "v"), "ok");
+  Connect(kPeer);
+  Call(ChangeFallback{kGroup, false});
+  Call(SwitchNamespace{kGroup, Mode::kEventual, {}, {}, true});
+  Connect(kSelf);
+  for (int second = 0; second < 3; ++second) HealWithoutDrain();
+  ASSERT_NE(replica().era(kGroup), nullptr);
+  const auto copies = [&] {
+    return std::get<Replicas>(Call(AwaitReplicas{2, Duration()}).body).count;
+  };
+  cluster_.Isolate(NodeId(2));
+  EXPECT_EQ(copies(), 0U);
+  cluster_.Run(Seconds(8));
+  EXPECT_EQ(copies(), 1U);
+  Heal();
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(copies(), 2U);
+}
+
 TEST_F(FallbackService, AFullOverlayRefusesWritesUntilItDrains) {
   cluster_.options().max_fallback_bytes = 2000;
   Restart();
