@@ -9,6 +9,20 @@
 #include "engine/request/eventual_requests.h"
 
 namespace quorate {
+namespace {
+
+// The receiver of an eventual state waits for tips that show its branches.
+void SendTipsWithChunk(ReplicaContext& context, EraTable& eras, const Raft& raft,
+                       const ChunkRead& chunk) {
+  EraSlot* const slot = eras.Current(context.groups, raft.group());
+  if (slot == nullptr || !raft.leads()) return;
+  for (const Progress& peer : raft.leadership()->peers) {
+    if (peer.chunk_read == chunk.id)
+      eras.Run(context, *slot, [&](Era& era, EraContext& in) { era.SendTips(in, peer.node); });
+  }
+}
+
+}  // namespace
 
 Replica::Replica(const Recovered& recovered, const Options& options)
     : identity_(recovered.identity),
@@ -190,7 +204,10 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         InGroup(in.group, [&](Raft& raft) { raft.OnSnapshotOpened(step, in); });
       },
       [&](const ChunkRead& in) {
-        InGroup(in.group, [&](Raft& raft) { raft.OnChunkRead(step, in); });
+        InGroup(in.group, [&](Raft& raft) {
+          SendTipsWithChunk(context, modes_.eras(), raft, in);
+          raft.OnChunkRead(step, in);
+        });
       },
       [&](const ChunkInstalled& in) {
         InGroup(in.group, [&](Raft& raft) { raft.OnChunkInstalled(step, in); });

@@ -295,6 +295,10 @@ class Era {
   // Whether the peer's state may replace this node's: its tips show that it is of this node's branches.
   bool AcceptsStateOf(NodeId peer, bool expects_tips, absl::FunctionRef<bool(OriginId)> is_own,
                       bool is_voter = true) const;
+  // Whether the peer's tips are recent enough to show the branches of its state.
+  bool HasTipsUpTo(NodeId peer, const VersionVector& state) const;
+  // Reports to the peer in this step, with tips.
+  void SendTips(const EraContext& context, NodeId peer);
   // Makes a first entry if the own log has none. It tells the peers that this node's former origins have ended.
   void AnnounceOrigin(EraContext& context);
   // While they are held, clients' writes wait.

@@ -362,6 +362,23 @@ bool Era::AcceptsStateOf(NodeId node, bool expects_tips, absl::FunctionRef<bool(
   });
 }
 
+bool Era::HasTipsUpTo(NodeId node, const VersionVector& state) const {
+  const auto peer = std::ranges::find(peers_, node, &Peer::node);
+  return peer == peers_.end() || std::ranges::all_of(state.origins(), [&](const OriginAt& at) {
+           const auto tip = peer->tips.find(at.origin);
+           const OriginSeq shown = tip == peer->tips.end() ? OriginSeq() : tip->second.last.seq;
+           return shown >= std::min(at.seq, have_.Of(at.origin));
+         });
+}
+
+void Era::SendTips(const EraContext& context, NodeId node) {
+  Peer* const peer = Find(node);
+  if (peer == nullptr || !context.sends_tips) return;
+  peer->tips_at = kTipsInEveryReport;
+  peer->notice_after = context.options.notice / 2;
+  peer->tell = true;
+}
+
 void Era::AnnounceOrigin(EraContext& context) {
   if (ready_ && !context.only_wanted && own_ != OriginId() && have_.Of(own_) == OriginSeq())
     Promise(context);

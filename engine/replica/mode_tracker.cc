@@ -25,7 +25,12 @@ Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incomi
   if (!slot.incoming || slot.incoming->generation != incoming.generation)
     slot.incoming = {.generation = incoming.generation, .adopted = accepts ? adopted : 0};
   MonoTime& held_since = slot.incoming->held_since;
-  held_since = accepts ? kNever : std::min(held_since, step.now.mono);
+  const bool lacks_tips = step.version >= kClusterVersion4 &&
+                          !slot.era.HasTipsUpTo(incoming.from, incoming.name.merged);
+  held_since = accepts && !lacks_tips ? kNever : std::min(held_since, step.now.mono);
+  // Older tips may precede a fork. The wait is limited, because a sender may be unable to report.
+  if (accepts && lacks_tips && step.now.mono - held_since < step.options.era.notice * 20)
+    return Era::Goes::kNotYet;
   if (accepts) return adopted > slot.incoming->adopted ? Era::Goes::kTooOld : Era::Goes::kYes;
   // A sender whose era has ended sends no more tips.
   const bool is_overdue = incoming.phase == InstallPhase::kWaiting &&

@@ -447,6 +447,22 @@ TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
   EXPECT_TRUE(accepts(last));
 }
 
+TEST(EraAlone, AnOlderTipDoesNotShowTheBranchOfAState) {
+  const OriginId origin(1);
+  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
+  const RecoveredOrigin log{.origin = origin, .dropped = {}, .last = last, .merged = last.seq};
+  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  VersionVector state;
+  state.Raise(origin, OriginSeq(6));
+  EXPECT_FALSE(lone.era.HasTipsUpTo(kB, state));
+  for (const std::uint64_t seq : {5U, 6U}) {
+    const EraHave report{.have = {}, .tips = {{origin, {OriginSeq(seq), Stamp(seq), Digest{2}}}}};
+    lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
+    EXPECT_EQ(lone.era.HasTipsUpTo(kB, state), seq == 6);
+  }
+}
+
 TEST(EraAlone, OnlyALearnerAcceptsAStateOfAnOlderBranch) {
   const OriginId forked(1);
   const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
