@@ -316,10 +316,6 @@ void Raft::DriveTransfer(StepContext& context) {
   leader.transfer->ordered = true;
   if (leader.transfer->pins) Send(context, target->node, TransferRequest{target->node});
   Send(context, leader.transfer->target, TimeoutNow{hard_.term});
-  std::erase_if(tried_successors_, [&](NodeId node) {
-    return node == target->node || !configuration().IsMember(node);
-  });
-  tried_successors_.push_back(target->node);
 }
 
 }  // namespace quorate

@@ -368,6 +368,11 @@ void Raft::LeaveLeadership(StepContext& context) {
   Leader* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return;
   if (leader->view) context.out.Emit(CloseSnapshot{group_});
+  if (!leader->transfer || !leader->transfer->ordered) return;
+  const NodeId target = leader->transfer->target;
+  std::erase_if(tried_successors_,
+                [&](NodeId node) { return node == target || !configuration().IsMember(node); });
+  tried_successors_.push_back(target);
 }
 
 void Raft::SetLeader(StepContext& context, NodeId leader) {
