@@ -3,7 +3,6 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
-import http.client
 import json
 import os
 import pathlib
@@ -12,10 +11,9 @@ import signal
 import subprocess
 import sys
 import tempfile
-import threading
 import time
+import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -32,9 +30,7 @@ LARGE_CACHE_MB = 1152  # holds the large set, in about the memory that Redis nee
 SCALED_SETTINGS = {'cache_mb': 256, 'map_buffer_mb': 64, 'log_budget_mb': 512}
 RETAINED_REVISIONS = 1_000_000
 RETAINED_BYTES = 256 << 20
-COMPACTION_SECONDS = 60  # between two compactions of etcd
-RECONNECT_SECONDS = 120
-WRITING_WORKLOADS = ('set', 'cas', 'ycsb-a', 'ycsb-b')
+COMPACTION_SECONDS = 300  # kube-apiserver's default --etcd-compaction-interval
 
 
 @dataclasses.dataclass(frozen=True)
@@ -105,21 +101,36 @@ def metric(place, name):
     return {labels: float(value) for labels, value in re.findall(rf'^{name}(\{{.*\}})? (\S+)$', fetch(place, '/metrics'), re.MULTILINE)}
 
 
-def holds_within(seconds: float, holds: Callable[[], object]) -> bool:
-    """A server that does not answer yet is asked again."""
-    until = time.monotonic() + seconds
-    while time.monotonic() < until:
-        with contextlib.suppress(OSError, http.client.HTTPException):
-            if holds():
-                return True
-        time.sleep(0.1)
-    return False
-
-
 def generate(*words):
     """The JSON result of a load generator. If the generator has none, the result holds only its `error`."""
     done = subprocess.run(list(map(str, words)), text=True, capture_output=True, check=False)
     return json.loads(done.stdout) if done.stdout.startswith('{') else {'error': f'exit {done.returncode}: {done.stderr.strip()}'}
+
+
+class Compactor:
+    """As kube-apiserver does, compacts a history periodically to the revision that it saw the time before."""
+
+    def __init__(self, place: str) -> None:
+        self.place = place
+        self.due = time.monotonic()
+        self.revision = 0
+
+    def poll(self) -> bool:
+        """Returns whether it has compacted."""
+        if time.monotonic() < self.due:
+            return False
+        self.due = time.monotonic() + COMPACTION_SECONDS
+        previous = self.revision
+        self.revision = int(json.loads(fetch(self.place, '/v3/kv/range', {'key': 'AA=='}))['header']['revision'])
+        if not previous:
+            return False
+        try:
+            fetch(self.place, '/v3/kv/compaction', {'revision': previous})
+        except urllib.error.HTTPError as error:
+            if b'has been compacted' not in error.read():
+                raise
+            return False  # Quorate's retention was first
+        return True
 
 
 class Cluster(contextlib.ExitStack):
@@ -133,6 +144,9 @@ class Cluster(contextlib.ExitStack):
         self.places = [f'127.0.0.1:{given.port + i}' for i in range(3)]
         self.processes = []
         self.folder = None
+        self.compactor = None  # only with a history
+        self.is_history_full = False
+        self.warmed_for = None  # a workload
 
     def __enter__(self):
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(dir=self.given.dir)))
@@ -197,16 +211,8 @@ class Cluster(contextlib.ExitStack):
         """Of all servers."""
         return int(run('du', '--summarize', '--block-size=1', self.folder, may_fail=True).split()[0])
 
-    def active(self):
-        """A context for using this cluster while others are up. Outside it, the cluster may be suspended."""
-        return contextlib.nullcontext()
-
     def elections(self):
         """A count that rises with each election; None if the system has none."""
-        return None
-
-    def table_files(self):
-        """The RocksDB tables of all nodes; None if the system has none."""
         return None
 
     def log_lines(self) -> list[str]:
@@ -229,8 +235,8 @@ class Quorate(Cluster):
     def start(self):
         self.dev('up', '--port', self.given.port, '--program', self.program())
         self.callback(self.dev, 'down', '--wipe')
+        self.mode = 'strong'  # of `default`
         self.processes = self.running()
-        self.eventual_namespace = 'carts'
 
     def program(self):
         return self.given.node or self.given.build / 'node/quorate-node'
@@ -257,29 +263,29 @@ class Quorate(Cluster):
         return next(group['leader'] for group in groups if group['name'] == 'default') - 1
 
     def version(self):
-        return run(self.program(), '--version').split()[1]
+        return 'Quorate ' + run(self.program(), '--version').split()[1]
 
     def elections(self):
         """The sum of the terms of all groups."""
         nodes = [metric(f'127.0.0.1:{self.given.port + ADMIN_PORTS_AHEAD + i}', 'quorate_namespace_term') for i in range(3)]
         return round(sum(max(node.get(group, 0) for node in nodes) for group in nodes[0]))
 
-    def table_files(self):
-        return set(self.folder.glob('cluster/node*/map/*.sst'))
-
     def preload(self):
         return self.resp_preload(self.places[self.leader()])
 
+    def switch(self, mode: str) -> None:
+        if mode != self.mode:
+            self.quorate('ns', 'mode', 'default', mode, '--watch', '--at', self.places[0])
+            self.mode = mode
+
     def prepare(self, load):
         """Switches the preloaded namespace to the load's mode, which saves preloading a second one."""
-        if load.consistency == 'eventual' and load.data == 'large' and self.eventual_namespace != 'default':
-            self.quorate('ns', 'mode', 'default', 'eventual', '--watch', '--at', self.places[0])
-            self.eventual_namespace = 'default'
+        self.switch('eventual' if load.consistency == 'eventual' else 'strong')
         if load.workload in ('append', 'getex'):  # each round starts with a value of one byte
             self.quorate('put', 'akey:0' if load.workload == 'append' else 'key:0', 'v', '--at', self.places[0])
 
     def load(self, load, seconds):
-        more = {'stale': ['--stale'], 'eventual': ['--ns', self.eventual_namespace]}.get(load.consistency, [])
+        more = ['--stale'] if load.consistency == 'stale' else []
         places = self.places if load.spread else [self.places[(self.leader() + load.at_follower) % 3]]
         return self.resp_load(places, *self.load_flags(load, seconds), '--depth', load.depth, *more)
 
@@ -314,6 +320,7 @@ class GrpcQuorate(Quorate):
             self.quorate('ns', 'create', name, 'strong', '--at', self.places[0])
         for name in ('etcd', *self.other_histories()):
             self.keep_history(name)
+        self.compactor = Compactor(self.grpc_leader())
         return self.grpc_preload(self.grpc_leader())
 
     def load(self, load, seconds):
@@ -335,8 +342,6 @@ class ReleasedGrpcQuorate(ReleasedQuorate, GrpcQuorate):
 
 
 class Etcd(Cluster):
-    compacted = 1  # the revision
-
     def program(self) -> Any:
         return self.given.etcd or 'etcd'
 
@@ -348,7 +353,12 @@ class Etcd(Cluster):
                        f'--listen-client-urls=http://{place}', f'--advertise-client-urls=http://{place}',
                        f'--listen-peer-urls={peer}', f'--initial-advertise-peer-urls={peer}',
                        f'--quota-backend-bytes={8 << 30}')
-        wait_until(self.leader, 'etcd has a leader', seconds=300)
+        wait_until(lambda: self.is_whole() and self.leader(), 'all etcd members serve', seconds=300)
+
+    def is_whole(self):
+        with contextlib.suppress(OSError):
+            return all(fetch(place, '/v3/kv/range', {'key': 'AA=='}) for place in self.places)
+        return False
 
     def leader(self):
         for place in self.places:
@@ -358,58 +368,13 @@ class Etcd(Cluster):
         return None
 
     def version(self):
-        return run(self.program(), '--version').split()[2]
-
-    @contextlib.contextmanager
-    def active(self):
-        """An idle etcd collects garbage and compacts on timers, so it is suspended. Raft counts ticks, so no election follows."""
-        self.signal_all(signal.SIGCONT)
-        try:
-            if not holds_within(RECONNECT_SECONDS, self.is_whole):
-                progress(f'warning: the etcd members have not reconnected in {RECONNECT_SECONDS} s; restarting them')
-                self.start_again()
-                if not holds_within(RECONNECT_SECONDS, self.is_whole):
-                    raise TimeoutError('the etcd members do not connect to each other')
-            yield
-        finally:
-            self.signal_all(signal.SIGSTOP)
-
-    def signal_all(self, number):
-        for process in self.processes:
-            os.kill(process, number)
-
-    def is_whole(self):
-        """The leader reaches both followers, and each member serves a linearizable read."""
-        leader = self.leader()
-        return leader and sum(metric(leader, 'etcd_network_active_peers').values()) >= 2 and all(map(self.revision, self.places))
-
-    def revision(self, place: str) -> int:
-        return int(json.loads(fetch(place, '/v3/kv/range', {'key': 'AA=='}))['header']['revision'])
-
-    @contextlib.contextmanager
-    def compacting(self) -> Iterator[None]:
-        """Compacts to Quorate's retention now and periodically. etcd's own timers would also run while it is suspended."""
-        def compact(leader: str) -> None:
-            while True:
-                if (revision := self.revision(leader) - self.shape.retained_revisions()) > self.compacted:
-                    self.compacted = revision
-                    fetch(leader, '/v3/kv/compaction', {'revision': revision})
-                if has_ended.wait(COMPACTION_SECONDS + 1):  # a load takes a moment more than its measured seconds
-                    return
-
-        has_ended = threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            compactor = pool.submit(compact, self.leader())
-            try:
-                yield
-            finally:
-                has_ended.set()
-        compactor.result()
+        return 'etcd ' + run(self.program(), '--version').split()[2]
 
     def elections(self):
         return round(max(metric(place, 'etcd_server_leader_changes_seen_total')[''] for place in self.places))
 
     def preload(self):
+        self.compactor = Compactor(self.leader())
         return self.grpc_preload(self.leader())
 
     def restart(self):
@@ -417,27 +382,25 @@ class Etcd(Cluster):
         wait_until(lambda: all(metric(place, 'etcd_debugging_mvcc_keys_total')[''] == self.keys for place in self.places),
                    'all etcd members hold all keys', seconds=300)
         time.sleep(1)  # etcd commits its backend every 100 ms; what is not committed would be applied again
-        self.start_again()
-
-    def start_again(self) -> None:
-        self.signal_all(signal.SIGKILL)
         for process in self.processes:
+            os.kill(process, signal.SIGKILL)
             os.waitid(os.P_PID, process, os.WEXITED | os.WNOWAIT)  # `spawn` has arranged to reap it
         self.processes = []
         self.start()
 
     def load(self, load, seconds):
         wait_until(self.leader, 'etcd has a leader')
-        with self.compacting() if load.workload in WRITING_WORKLOADS else contextlib.nullcontext():
-            return self.grpc_load(self.places if load.spread else [self.leader()], *self.grpc_flags(load, seconds),
-                                  *(['--stale'] if load.consistency == 'stale' else []))
+        return self.grpc_load(self.places if load.spread else [self.leader()], *self.grpc_flags(load, seconds))
 
 
 class Redis(Cluster):
+    def program(self) -> Any:
+        return self.given.redis or 'redis-server'
+
     def start(self):
         for i in range(3):
             (self.folder / str(i)).mkdir()
-            self.spawn('redis-server', '--bind', '127.0.0.1', '--port', self.given.port + i, '--dir', self.folder / str(i), '--save', '',
+            self.spawn(self.program(), '--bind', '127.0.0.1', '--port', self.given.port + i, '--dir', self.folder / str(i), '--save', '',
                        '--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', 0,
                        '--client-output-buffer-limit', 'replica 0 0 0',  # a replica that lags is not dropped
                        '--repl-diskless-sync-delay', 0, *(['--replicaof', '127.0.0.1', self.given.port] if i else []))
@@ -448,7 +411,8 @@ class Redis(Cluster):
         return said.stdout.split() == [b'OK', b'2']
 
     def version(self):
-        return run('redis-server', '--version').split()[2].removeprefix('v=')
+        name, _, version, *_ = run(self.program(), '--version').split()
+        return f'{name} {version.removeprefix("v=")}'
 
     def preload(self):
         result = self.resp_preload(self.places[0])

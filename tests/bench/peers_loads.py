@@ -1,4 +1,4 @@
-"""The loads of the comparison with etcd and Redis, and the order in which they run."""
+"""The loads of peers_bench.py, and the order in which they run."""
 import dataclasses
 
 QUORATE = 'Quorate'
@@ -8,21 +8,23 @@ RELEASED_OVER_GRPC = 'Quorate over gRPC, released'
 LARGE_CACHE = 'Quorate with a large cache'
 ETCD = 'etcd'
 REDIS = 'Redis'
-SYSTEM_NAMES = {'resp': QUORATE, 'grpc': OVER_GRPC, 'large-cache': LARGE_CACHE, 'etcd': ETCD, 'redis': REDIS}  # for --systems
+SIMULATOR = 'Simulator'
+SYSTEM_NAMES = {'resp': QUORATE, 'grpc': OVER_GRPC, 'large-cache': LARGE_CACHE, 'etcd': ETCD, 'redis': REDIS, 'sim': SIMULATOR}
 RELEASE_OF = {QUORATE: RELEASED, OVER_GRPC: RELEASED_OVER_GRPC}
-WITH_HISTORY = (OVER_GRPC, RELEASED_OVER_GRPC, ETCD)
-# These data sets have the keys of the small one.
-LONG_VALUES = '4 KiB'
-MANY_HISTORIES = '4 KiB, 4 histories'
+WITH_RETENTION = (OVER_GRPC, RELEASED_OVER_GRPC)
+# The data sets besides 'small' and 'large'.
+LONG_VALUES = '4KiB'  # the keys of the small set
+MANY_HISTORIES = '4KiB, 4 histories'
+UNCACHED = 'uncached'  # a tenth of the large set, with a tenth of Quorate's memory
 
 
 @dataclasses.dataclass(frozen=True)
 class Load:
     name: str  # with `data`, identifies the load in the results
     title: str
-    workload: str  # of `quorate bench`
+    workload: str  # of `quorate bench` or grpc_load; or 'switch', 'converge' or 'simulate'
     peers: tuple[str, ...]  # that have an equivalent
-    data: str = 'small'  # or 'large', LONG_VALUES or MANY_HISTORIES
+    data: str = 'small'
     consistency: str = 'strong'  # or 'stale' or 'eventual'
     clients: int = 256
     depth: int = 1
@@ -34,13 +36,22 @@ class Load:
     system: str = QUORATE  # the set-up that always runs it
     at_follower: bool = False  # clients connect to one follower
     flags: tuple[tuple[str, int], ...] = ()  # of the load generator; they override those of the data set
-    steady: bool = False  # a system with a history first fills it to its retention with puts
+    filled: tuple[str, ...] = ()  # the systems whose history is first filled with puts, to Quorate's retention
+    compacted: bool = True  # every five minutes; False if later loads read further back
+    object_writes: int = 0  # so many creates, updates and deletes precede the first round
+    partitioned_puts: int = 0  # of 'converge', on each side
+    by_latency: bool = False  # systems are compared by their median latency, not by their rate
+    with_release: bool = True  # the released node runs it too, if one is given
     baseline: tuple[str, str] | None = None  # in a suite: the load and the system that it is compared with
     target: float = 0  # the lowest acceptable ratio to the baseline's throughput
 
 
 def large(load: Load, sustained: float = 0) -> Load:
     return dataclasses.replace(load, data='large', sustained=sustained)
+
+
+def uncached(load: Load) -> Load:
+    return dataclasses.replace(load, data=UNCACHED, with_release=False)
 
 
 def also(load: Load, variant: str) -> Load:
@@ -66,7 +77,7 @@ def on_one_key(workloads: list[str], route: str, target: float) -> list[Load]:
 
 def over_grpc(name: str, workload: str, *flags: tuple[str, int]) -> list[Load]:
     return [Load(name, name, workload, (ETCD,), system=OVER_GRPC, flags=(('--random-percent', 0), *flags), baseline=(name, ETCD),
-                 steady=workload in ('set', 'cas'))]
+                 filled=WITH_RETENTION if workload in ('set', 'cas') else ())]
 
 
 def on_history(data: str) -> list[Load]:
@@ -74,36 +85,60 @@ def on_history(data: str) -> list[Load]:
     peers = () if data == MANY_HISTORIES else (ETCD,)
 
     def load(name: str, workload: str, clients: int, *flags: tuple[str, int]) -> Load:
-        return Load(name, name, workload, peers, data, clients=clients, system=OVER_GRPC, flags=flags, steady=True, baseline=(name, ETCD))
+        return Load(name, name, workload, peers, data, clients=clients, system=OVER_GRPC, flags=flags,
+                    filled=(*WITH_RETENTION, ETCD), compacted=False, baseline=(name, ETCD))
 
     return [load('put', 'set', 64), load('watch catch-up', 'catch-up', 1), load('get of the past', 'past', 64),
             load('count', 'count', 4, ('--revisions', 1)), load('count of the past', 'count', 4)]
 
 
-def as_kubernetes(name: str, workload: str, *flags: tuple[str, int], clients: int = 1, sustained: float = 0) -> list[Load]:
-    return [Load(name, name, workload, (ETCD,), LONG_VALUES, clients=clients, system=OVER_GRPC, flags=flags, sustained=sustained,
-                 steady=True, baseline=(name, ETCD))]
+def as_kubernetes(name: str, title: str, workload: str, *flags: tuple[str, int], object_writes: int = 0) -> Load:
+    return Load(name, title, workload, (ETCD,), LONG_VALUES, clients=1, system=OVER_GRPC, flags=flags, filled=WITH_RETENTION,
+                object_writes=object_writes, by_latency=True)
 
 
-PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS), steady=True)
+def converge(puts: int) -> Load:
+    return Load(f'converge-{puts}', 'Convergence', 'converge', (), consistency='eventual', partitioned_puts=puts, with_release=False)
+
+
+GRPC_PUT = Load('grpc-put', 'Puts of 256 bytes', 'set', (ETCD,), system=OVER_GRPC, filled=WITH_RETENTION)
+GRPC_GET = Load('grpc-get', 'Linearizable gets', 'get', (ETCD,), system=OVER_GRPC)
+PIPELINED_PUT = pipelined('pipelined-put', 'Pipelined strong puts', 'set', (REDIS,))
+EVENTUAL_PUT = pipelined('eventual-put', 'Pipelined eventual puts', 'set', (REDIS,), 'eventual')
+EVENTUAL_GET = pipelined('eventual-get', 'Pipelined eventual gets', 'get', (REDIS,), 'eventual')
+SWITCH = Load('switch', 'Mode switch', 'switch', (), consistency='eventual', with_release=False)
+SIMULATION = Load('simulation', 'Simulation', 'simulate', (), 'smoke', system=SIMULATOR)
+KUBERNETES = [
+    as_kubernetes('objects', 'Object writes, 50 a second', 'objects', ('--puts-per-second', 50), ('--revisions', 1)),
+    as_kubernetes('resumed-watch', 'Resumed watch', 'catch-up', ('--revisions', 2000), object_writes=2001),
+    as_kubernetes('list-page', 'Page of a list', 'list', ('--revisions', 2000), object_writes=2001),
+    dataclasses.replace(GRPC_PUT, title='Puts of 4 KiB', data=LONG_VALUES),
+]
+# Loads that share clusters are adjacent, so that at most three clusters are up.
+PUBLISHED = [
+    *KUBERNETES,
+    GRPC_PUT, dataclasses.replace(GRPC_PUT, name='grpc-single-put', title="One client's puts", clients=1), GRPC_GET,
+    PIPELINED_PUT, EVENTUAL_PUT, EVENTUAL_GET, SWITCH, *map(converge, (100, 10_000, 100_000)),
+    SIMULATION,
+    *map(uncached, (GRPC_PUT, GRPC_GET, EVENTUAL_PUT, EVENTUAL_GET, SWITCH, converge(100), converge(10_000))),
+]
+
+PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS), filled=WITH_RETENTION)
 GET = Load('get', 'Linearizable get', 'get', (ETCD,))
-PIPELINED_PUT = pipelined('pipelined-put', 'Strong put', 'set', (REDIS,))
 PIPELINED_GET = pipelined('pipelined-get', 'Linearizable get', 'get', ())
 STALE_GET = pipelined('stale-get', 'Stale get', 'get', (REDIS,), 'stale')
-EVENTUAL_PUT = pipelined('eventual-put', 'Eventual put', 'set', (REDIS,), 'eventual')
 SUSTAINED_PUT = dataclasses.replace(PIPELINED_PUT, name='sustained-put', title='Sustained strong put', peers=(), sustained=1)
 COLD_PUT = dataclasses.replace(large(SUSTAINED_PUT, 1), name='cold-put', title='Strong put after a restart', cold=True)
 YCSB_A = Load('ycsb-a', 'YCSB A', 'ycsb-a', (ETCD, REDIS), 'large', distribution='zipfian', sustained=0.125)
 YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='ycsb-b')
 
-# The loads of a group are compared with each other, so they run back to back in each round. The eventual load on the large set
-# is last, because it switches the mode of the preloaded namespace. The puts on that set whose disk bytes are compared with a peer's
-# last long enough to include a compaction.
+# The loads of a group are compared with each other, so they run back to back in each round. Those that are not published run only
+# when --loads names them.
 GROUPS = [
+    *([load] for load in PUBLISHED),
     [dataclasses.replace(PUT, name='single-put', clients=1, sustained=0.05)],
     [dataclasses.replace(GET, name='single-get', clients=1, sustained=0.05)],
     [also(PUT, OVER_GRPC)],
-    [PIPELINED_PUT, EVENTUAL_PUT],
     [also(GET, OVER_GRPC), also(large(GET), OVER_GRPC)],
     [also(large(PUT, 3), OVER_GRPC), spread(large(PUT, 0.125))],
     [YCSB_A, spread(YCSB_A)],
@@ -114,24 +149,22 @@ GROUPS = [
     [also(large(EVENTUAL_PUT, 1.5), LARGE_CACHE)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
-# These are not part of `all`. Each has a table of its own, and `tools/dev bench NAME` runs it.
+# These are not part of `all`. `tools/dev bench NAME` runs one.
 SUITES = {
     'contention': [on_one_key(['multi', 'append', 'getex', 'set-xx'], route, 0.5) for route in ('the leader', 'all nodes')],
     'scripts': [on_one_key(['script'], route, 1 / 3) for route in ('the leader', 'a follower', 'all nodes')],
     'grpc': [over_grpc('put', 'set'), over_grpc('compare-and-put', 'cas'), over_grpc('linearizable get', 'get'),
              over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
              over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
-    'kubernetes': [as_kubernetes('object writes, 50/s', 'objects', ('--puts-per-second', 50), sustained=1),
-                   as_kubernetes('resumed watch', 'catch-up', ('--revisions', 2000)),
-                   as_kubernetes('page of a list', 'list', ('--revisions', 2000)), as_kubernetes('put', 'set', clients=256)],
     'history': [on_history(data) for data in ('small', LONG_VALUES, MANY_HISTORIES)],
 }
 
 
 def select(wanted: str) -> list[list[Load]]:
-    """The groups, reduced to a comma-separated list of `all`, NAME and NAME:small or NAME:large."""
+    """The groups, reduced to a comma-separated list of `all`, `published`, `kubernetes`, NAME and NAME:SET."""
     def matches(load: Load) -> set[str]:
-        return {'all', load.name, f'{load.name}:{load.data}'}
+        lists = [name for name, loads in (('published', PUBLISHED), ('kubernetes', KUBERNETES)) if load in loads]
+        return {'all', *lists, load.name, f'{load.name}:{load.data}'}
 
     words = set(wanted.split(','))
     if unknown := words.difference(*(matches(load) for group in GROUPS for load in group)):

@@ -1,5 +1,6 @@
 """Measures one load on one cluster, while the other clusters are up but idle."""
 import concurrent.futures
+import dataclasses
 import os
 import time
 from typing import Any
@@ -13,6 +14,7 @@ MAX_SETTLE_SECONDS = 60
 MAX_WARM_UP_ROUNDS = 8
 WARM_UP_SECONDS = 3
 STEADY_GROWTH = 1.05  # a rate that rises by less in a round counts as steady
+READING_WORKLOADS = ('get', 'catch-up', 'list', 'past', 'count')
 
 
 def cpu_seconds(group: list[clusters.Cluster]) -> float:
@@ -44,90 +46,83 @@ def failure_of(result: dict[str, Any]) -> str | None:
     return None if result['a_second'] else 'no request completed'
 
 
-def preload(cluster: clusters.Cluster, name: str) -> float:
-    """Writes every key once, restarts the servers, and returns the seconds that it took."""
-    with cluster.active():
-        result = cluster.preload()
-        if failure := failure_of(result):
-            raise SystemExit(f'preloading {name} failed: {failure}')
-        settle([cluster])
-        cluster.restart()
-        settle([cluster])
-    return float(result['seconds'])
+def checked(result: dict[str, Any], what: str) -> dict[str, Any]:
+    if failure := failure_of(result):
+        raise SystemExit(f'{what} failed: {failure}')
+    return result
 
 
 def warm_up(cluster: clusters.Cluster, load: Load) -> None:
     """Repeats a load until its rate stops rising, so that the caches hold what they will hold."""
-    with cluster.active():
-        cluster.prepare(load)
-        rate = 0
-        for _ in range(MAX_WARM_UP_ROUNDS):
-            previous, rate = rate, cluster.load(load, WARM_UP_SECONDS).get('a_second', 0)
-            settle([cluster])  # a node fills its cache in the background
-            if rate <= previous * STEADY_GROWTH:
-                return
+    cluster.warmed_for, rate = load.workload, 0
+    for _ in range(MAX_WARM_UP_ROUNDS):
+        previous, rate = rate, cluster.load(load, WARM_UP_SECONDS).get('a_second', 0)
+        settle([cluster])  # a node fills its cache in the background
+        if rate <= previous * STEADY_GROWTH:
+            return
     clusters.progress('warning: the rate is still rising after the warm-up')
 
 
-def fill_history(cluster: clusters.Cluster, seconds: int) -> None:
-    """Puts until the history is at its retention, and holds nothing of the preload.
-
-    A last round leaves etcd as much to compact at the start of a load of `seconds` as that load would.
-    """
-    def put(duration: int) -> int:
-        result = cluster.load(PUT, duration)
-        if failure := failure_of(result):
-            raise SystemExit(f'filling the history failed: {failure}')
-        return int(result['sent'])
-
-    with cluster.active():
-        missing = cluster.shape.retained_revisions()
-        while missing > 0:
-            missing -= put(WARM_UP_SECONDS)
-        put(min(seconds, clusters.COMPACTION_SECONDS))
+def fill_history(cluster: clusters.Cluster) -> None:
+    """Puts until the history is at its retention, and holds nothing of the preload."""
+    missing = cluster.shape.retained_revisions()
+    while missing > 0:
+        missing -= checked(cluster.load(PUT, 1), 'filling the history')['sent']
+    cluster.is_history_full = True
 
 
-def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> tuple[dict[str, Any], dict[str, int]]:
-    """Also counts RocksDB's table files: flushes and compactions create them, and only compactions remove them."""
-    before = cluster.table_files()
-    if before is None or not load.sustained:
-        return cluster.load(load, seconds), {}
-    seen = set(before)
+def prepare(cluster: clusters.Cluster, load: Load, system: str) -> None:
+    """Brings a cluster into the state that the load's first round on it needs, whichever loads have run before."""
+    if load.data == 'large':
+        cluster.fill_page_cache()
+    if load.cold:
+        cluster.restart()
+    elif system in load.filled:
+        if not cluster.is_history_full:
+            fill_history(cluster)
+    elif load.workload in ('get', 'set') and load.data == 'large' and cluster.warmed_for != load.workload:
+        warm_up(cluster, load)
+    if load.object_writes:
+        # This workload sends all writes of its one second, however long they take.
+        writes = dataclasses.replace(load, workload='objects', flags=(('--puts-per-second', load.object_writes), ('--revisions', 1)))
+        checked(cluster.load(writes, 1), 'writing objects')
+
+
+def run_compacting(cluster: clusters.Cluster, load: Load, seconds: int) -> tuple[dict[str, Any], int]:
+    """Also returns the number of compactions. One that fell due earlier runs now, so that no other system pays for it."""
+    compactions = 0
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         running = pool.submit(cluster.load, load, seconds)
         while concurrent.futures.wait([running], POLL_SECONDS).not_done:
-            seen |= cluster.table_files()
-    after = cluster.table_files()
-    return running.result(), {'tables_created': len((seen | after) - before), 'tables_compacted': len(seen - after)}
+            if cluster.compactor and load.compacted and load.workload not in READING_WORKLOADS:
+                compactions += cluster.compactor.poll()
+    return running.result(), compactions
 
 
 def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
     """The statistics of one run, or its `failure`. CPU time and disk bytes include the work that the load leaves behind."""
-    with cluster.active():
-        cluster.prepare(load)
-        settle([cluster, *others])
-        elections, written, logged = cluster.elections(), cluster.written_bytes(), set(cluster.log_lines())
-        cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
-        client_cpu = sum(os.times()[2:4])  # of child processes
-        result, tables = run_watching_tables(cluster, load, seconds)
-        client_cpu = sum(os.times()[2:4]) - client_cpu
-        other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
-        resident_kb = max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes)
-        settle([cluster])
-        if elections is not None:
-            elections = cluster.elections() - elections
-        failure = failure_of(result)
-        if failure or elections:
-            for line in cluster.log_lines():
-                if line not in logged:
-                    clusters.progress(line)
-        if failure:
-            return {'failure': f'{failure} ({elections} elections)' if elections else failure}
-        sent = result['sent'] + result.get('sent_to_others', 0)
-        return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
-                'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
-                'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / sent, 2),
-                'client_cpu_us': round(client_cpu * 1e6 / sent, 2),
-                'disk_bytes': round((cluster.written_bytes() - written) / sent), 'rss_mb': round(resident_kb / 1024),
-                'stored_mb': round(cluster.stored_bytes() / len(cluster.processes) / 2**20),
-                'elections': elections, 'other_cores': round(other_cores, 3), **tables}
+    elections, written, logged = cluster.elections(), cluster.written_bytes(), set(cluster.log_lines())
+    cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
+    client_cpu = sum(os.times()[2:4])  # of child processes
+    result, compactions = run_compacting(cluster, load, seconds)
+    client_cpu = sum(os.times()[2:4]) - client_cpu
+    other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
+    resident_kb = max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes)
+    settle([cluster])
+    if elections is not None:
+        elections = cluster.elections() - elections
+    failure = failure_of(result)
+    if failure or elections:
+        for line in cluster.log_lines():
+            if line not in logged:
+                clusters.progress(line)
+    if failure:
+        return {'failure': f'{failure} ({elections} elections)' if elections else failure}
+    sent = result['sent'] + result.get('sent_to_others', 0)
+    return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
+            'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
+            'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / sent, 2),
+            'client_cpu_us': round(client_cpu * 1e6 / sent, 2),
+            'disk_bytes': round((cluster.written_bytes() - written) / sent), 'rss_mb': round(resident_kb / 1024),
+            'stored_mb': round(cluster.stored_bytes() / len(cluster.processes) / 2**20),
+            'elections': elections, 'other_cores': round(other_cores, 3), 'compactions': compactions}

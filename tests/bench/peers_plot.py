@@ -1,54 +1,41 @@
 #!/usr/bin/python3
-"""Plots the throughput and tail latency in the JSON results of peers_bench.py."""
+"""Plots Quorate's speedup over etcd and Redis in the JSON results of peers_bench.py."""
 import argparse
 import pathlib
 
 import matplotlib
-from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.ticker import FuncFormatter, NullFormatter
+from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
-from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS
-from peers_results import Record, Results, label
+from peers_loads import ETCD, REDIS
+from peers_results import Results, label
 
 # The markers tell the systems apart without colour.
-STYLES = {QUORATE: ('#0072b2', 'o'), OVER_GRPC: ('#009e73', 'D'), ETCD: ('#e69f00', 's'), REDIS: ('#cc3311', '^')}
-PANELS = {'requests_per_second': 'Requests per second (higher is better)', 'p99_ms': 'p99 latency, ms (lower is better)'}
+STYLES = {ETCD: ('#0072b2', 'o'), REDIS: ('#cc3311', '^')}
 
 
-def draw_panel(axes: Axes, results: Results, loads: list[Record], statistic: str) -> None:
-    for system, (colour, marker) in STYLES.items():
-        values = [results.median((load['name'], load['data'], system), statistic) for load in loads]
-        rows = [row for row, value in enumerate(values) if value is not None]
-        axes.plot([values[row] for row in rows], rows, marker, color=colour, label=system, markersize=7, alpha=0.85)
+def draw(results: Results) -> Figure:
+    loads = results.compared_loads()
+    figure = Figure(figsize=(8, 1.4 + 0.27 * len(loads)), layout='constrained')
+    axes = figure.subplots()
     axes.set_xscale('log')
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f'{value:,.0f}' if value >= 1 else f'{value:g}'))
-    axes.xaxis.set_minor_formatter(NullFormatter())
-    axes.set_yticks(range(len(loads)), [f'{label(load)}, {load["clients"]} × {load["depth"]}' for load in loads])
+    for peer, (colour, marker) in STYLES.items():
+        ratios = {row: ratio for row, load in enumerate(loads) if (ratio := results.speedup(load, peer)).value}
+        axes.plot([ratio.value for ratio in ratios.values()], list(ratios), marker, color=colour, label=f'over {results.version(peer)}')
+        for row, ratio in ratios.items():
+            axes.plot(ratio.rounds, [row] * len(ratio.rounds), '|-', color=colour, linewidth=1)
+    axes.axvline(1, color='black', linewidth=1)
+    axes.xaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
+    axes.xaxis.set_minor_locator(NullLocator())
+    axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f'{value:g}'))
+    scaled = ' (scaled-down or modified run)' if results.record['changed_settings'] else ''
+    axes.set_xlabel(f"Quorate's speedup, with a tick for each round{scaled}")
+    axes.set_yticks(range(len(loads)), [label(load) for load in loads])
     axes.set_ylim(len(loads) - 0.5, -0.5)
     axes.tick_params(axis='y', length=0)
     axes.grid(color='#dddddd')
     axes.spines[['top', 'right', 'left']].set_visible(False)
-
-
-def draw(results: Results) -> Figure:
-    sets: dict[str, list[Record]] = {}
-    for load in results.loads():
-        sets.setdefault(load['data'], []).append(load)
-    figure = Figure(figsize=(10, 1.8 + 0.27 * len(results.loads())), layout='constrained')
-    figure.get_layout_engine().set(w_pad=0.15, h_pad=0.08)
-    grid = figure.subplots(len(sets), len(PANELS), sharex='col', sharey='row', squeeze=False,
-                           gridspec_kw={'height_ratios': [len(loads) for loads in sets.values()], 'width_ratios': [3, 2]})
-    for row, (data, loads) in zip(grid, sets.items()):
-        for axes, statistic in zip(row, PANELS):
-            draw_panel(axes, results, loads, statistic)
-            axes.tick_params(labelbottom=True)
-        row[0].set_title(f'{results.keys(data):,} keys', loc='left', fontweight='bold')
-    for axes, title in zip(grid[-1], PANELS.values()):
-        axes.set_xlabel(title)
-    grid[0][-1].legend(loc='lower right', bbox_to_anchor=(1, 1), ncols=len(STYLES), frameon=False, handletextpad=0, columnspacing=1)
-    scaled = ' (scaled-down or modified run)' if results.record['changed_settings'] else ''
-    figure.suptitle(f'Three nodes with synced writes, by load and clients × pipeline depth{scaled}')
+    axes.legend(loc='lower right', bbox_to_anchor=(1, 1), ncols=len(STYLES), frameon=False, handletextpad=0)
     return figure
 
 

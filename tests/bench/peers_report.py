@@ -3,18 +3,16 @@
 import argparse
 import pathlib
 import re
-import statistics
 import subprocess
 import sys
 
-from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, RELEASED_OVER_GRPC, SUITES
-from peers_results import Ratio, Record, Results, headline_ratios, label
+from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, SIMULATION, SIMULATOR, SUITES, SWITCH, UNCACHED, converge
+from peers_results import Ratio, Record, Results, label, series_of
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parents[1] / 'docs/operate/cluster-performance.md'
-SYSTEMS = (QUORATE, ETCD, REDIS)
+ROOT = HERE.parents[1]
+PAGE = ROOT / 'docs/operate/cluster-performance.md'
 NONE = '–'
-LOAD_HEADS = ['Load', 'Set', 'Clients × depth']
 
 
 def table(heads: list[str], rows: list[list[str]]) -> str:
@@ -28,112 +26,117 @@ def number(value: float | None) -> str:
     return f'{value:,.{0 if value >= 100 or value == round(value) else 1 if value >= 10 else 2}f}'
 
 
-def load_cells(load: Record) -> list[str]:
-    return [label(load), load['data'], f'{load["clients"]} × {load["depth"]}']
+def with_range(value: float | None, rounds: list[float]) -> str:
+    return number(value) + (f' ({number(min(rounds))} to {number(max(rounds))})' if len(rounds) > 1 else '')
 
 
-def medians(results: Results, load: Record, statistic: str) -> list[float | None]:
-    return [results.median((load['name'], load['data'], system), statistic) for system in SYSTEMS]
+def ratio_cell(ratio: Ratio) -> str:
+    return with_range(ratio.value, ratio.rounds)
 
 
-def side_by_side(results: Results, load: Record, *names: str) -> list[str]:
-    return [' / '.join(map(number, medians(results, load, name))) for name in names]
+def median_cells(results: Results, load: Record, *names: str) -> list[str]:
+    return [with_range(results.median(series_of(load), name), list(results.rounds(series_of(load), name).values())) for name in names]
 
 
 def setup(results: Results) -> str:
     record, settings = results.record, results.record['settings']
     flags = ''.join(f' --{name.replace("_", "-")} {settings[name]}' for name in record['changed_settings'])
-    names = {OVER_GRPC: QUORATE, LARGE_CACHE: QUORATE, RELEASED_OVER_GRPC: RELEASE_OF[QUORATE]}
-    versions = dict.fromkeys(f'{names.get(system, system)} {version}' for system, version in record['versions'].items())
-    preloads = [f'{one["system"]} {one["seconds"]:.0f} s' for one in record['preloads'] if one['data'] == 'large']
-    other_cores = max((run.get('other_cores', 0) for run in record['runs']), default=0)
     warning = '**These figures are from a scaled-down or modified run, not from the default benchmark.**\n\n' if flags else ''
+    if record['versions'].keys() & RELEASE_OF.values():
+        flags += ' --with-release'
+    if results.version(REDIS).startswith('Valkey'):
+        flags += ' --redis valkey-server'
+    other_cores = max((run.get('other_cores', 0) for run in record['runs']), default=0)
+
+    def rounds_with(name: str) -> str:
+        return '; '.join(f'`{run["load"]}:{run["data"]}` on {results.version(run["system"])}' for run in record['runs'] if run.get(name))
+
     return warning + table(['Run', f'{record["date"]}, {record["minutes"]} minutes'], [
         ['Command', f'`tools/dev bench peers{flags}`'],
         ['Hardware', record['hardware']],
-        ['Versions', ', '.join(versions)],
-        ['Data', f'{results.keys("small"):,} keys (small set) and {results.keys("large"):,} keys (large set); '
-                 f'values of {record["value_bytes"]} bytes, {record["random_percent"]}% of them random'],
-        ['Preloading the large set', ', '.join(preloads) or NONE],
-        ['CPU use of the idle clusters', f'at most {other_cores:.0%} of a core during a load']])
+        ['Versions', ', '.join(dict.fromkeys(record['versions'].values()))],
+        ['CPU use of the idle clusters', f'at most {other_cores:.0%} of a core during a round'],
+        ['Rounds with a requested compaction', rounds_with('compactions') or 'none'],
+        ['Rounds with a change of leader', rounds_with('elections') or 'none'],
+        ['Failed rounds', rounds_with('failure') or 'none']])
 
 
-def range_of(ratio: Ratio) -> str:
-    return f'{number(min(ratio.rounds))} to {number(max(ratio.rounds))}' if len(ratio.rounds) > 1 else NONE
+def comparison(results: Results, system: str, peer: str) -> str:
+    others, rows = (peer, RELEASE_OF[system]), []
+    for load in results.loads(system=system):
+        if peer in load['peers']:
+            statistic, unit = ('p50_ms', 'p50 ms') if load['by_latency'] else ('requests_per_second', 'requests/s')
+            rows.append([label(load), unit, *(number(results.median(series_of(load, one), statistic)) for one in (system, peer)),
+                         *(ratio_cell(results.speedup(load, other)) for other in others)])
+    return table(['Load', 'Measure', QUORATE, results.version(peer), *(f'Speedup over {results.version(one)}' for one in others)], rows)
 
 
-def same_client(results: Results) -> str:
-    rows = []
-    for load in results.loads():
-        if OVER_GRPC not in load.get('variants', ()):
-            continue
-        ours, theirs = ((load['name'], load['data'], system) for system in (OVER_GRPC, ETCD))
-        measures = {'requests_per_second': 'Requests/s', 'p99_ms': 'p99 ms', 'cpu_us': 'CPU µs',
-                    **({} if load['workload'] == 'get' else {'disk_bytes': 'Disk bytes'}), 'rss_mb': 'RSS MB'}
-        for position, (name, title) in enumerate(measures.items()):
-            ratio = results.ratio(ours, theirs, name)
-            rows.append([*(['', ''] if position else [label(load), load['data']]), title, number(results.median(ours, name)),
-                         number(results.median(theirs, name)), number(ratio.value), range_of(ratio)])
-    return table(['Load', 'Set', 'Measure', QUORATE, ETCD, 'Ratio', 'Range of rounds'], rows)
+def against_etcd(results: Results) -> str:
+    return comparison(results, OVER_GRPC, ETCD)
 
 
-def throughput(results: Results) -> str:
-    rows = []
-    for load in results.loads():
-        rates = medians(results, load, 'requests_per_second')
-        measured = [rate for rate in rates if rate is not None]
-        best = max(measured) if len(measured) > 1 else -1
-        duration = f'{load["seconds"]}' if load['sustained'] else f'{results.record["settings"]["rounds"]} × {load["seconds"]}'
-        rows.append([*load_cells(load), duration, *(f'**{number(rate)}**' if rate == best else number(rate) for rate in rates)])
-    return table([*LOAD_HEADS, 'Seconds', *(f'{system}, requests/s' for system in SYSTEMS)], rows)
-
-
-def latency(results: Results) -> str:
-    return table([*LOAD_HEADS, 'p50 ms', 'p99 ms', 'p99.9 ms'],
-                 [[*load_cells(load), *side_by_side(results, load, 'p50_ms', 'p99_ms', 'p999_ms')] for load in results.loads()])
+def against_redis(results: Results) -> str:
+    return comparison(results, QUORATE, REDIS)
 
 
 def resources(results: Results) -> str:
-    return table([*LOAD_HEADS, 'CPU µs', 'RSS MB', 'Disk bytes'],
-                 [[*load_cells(load), *side_by_side(results, load, 'cpu_us', 'rss_mb'),
-                   *([NONE] if load['workload'] == 'get' else side_by_side(results, load, 'disk_bytes'))] for load in results.loads()])
+    return table(['Load', 'Other system', 'p99 ms', 'CPU µs', 'Disk bytes', 'RSS MB'], [
+        [label(load), results.version(load['peers'][0]),
+         *(' / '.join(number(results.median(series_of(load, one), name)) for one in (load['system'], load['peers'][0]))
+           for name in ('p99_ms', 'cpu_us', 'disk_bytes', 'rss_mb'))] for load in results.compared_loads()])
 
 
-def variants(results: Results) -> str:
-    names = ('requests_per_second', 'p99_ms', 'cpu_us', 'rss_mb')
-    return table([*LOAD_HEADS, 'Requests/s', 'p99 ms', 'CPU µs', 'RSS MB'],
-                 [[*load_cells(load), *(number(results.median((load['name'], load['data'], LARGE_CACHE), name)) for name in names)]
-                  for load in results.loads() if LARGE_CACHE in load.get('variants', ())])
+def switches(results: Results) -> str:
+    return table(['Keys', 'To strong, ms', 'To eventual, ms', 'Without a switch, ms'], [
+        [number(results.record['keys'][load['data']]), *median_cells(results, load, 'to_strong_ms', 'to_eventual_ms', 'no_switch_ms')]
+        for load in results.loads(workload='switch')])
 
 
-def compaction(results: Results) -> str:
-    names = ('tables_created', 'tables_compacted', 'max_ms', 'elections')
-    return table([*LOAD_HEADS, 'Table files created', 'Removed by compaction', 'Slowest request, ms', 'Elections'],
-                 [[*load_cells(load), *(number(results.median((load['name'], load['data'], QUORATE), name)) for name in names)]
-                  for load in results.loads() if load['sustained'] and load['clients'] > 1])
+def convergence(results: Results) -> str:
+    return table(['Puts on each side', 'Keys', 'Time, ms', 'Traffic, kB', 'Bytes per put'], [
+        [number(load['partitioned_puts']), number(results.record['keys'][load['data']]),
+         *median_cells(results, load, 'converge_ms', 'traffic_kb'), number(results.median(series_of(load), 'bytes_per_put'))]
+        for load in sorted(results.loads(workload='converge'), key=lambda load: load['partitioned_puts'])])
 
 
-def release(results: Results) -> str:
-    """The current node's results divided by the released node's."""
-    measures = {'requests_per_second': 'Requests/s', 'p50_ms': 'p50', 'p99_ms': 'p99', 'p999_ms': 'p99.9', 'cpu_us': 'CPU',
-                'rss_mb': 'RSS', 'disk_bytes': 'Disk bytes', 'stored_mb': 'Disk space'}
-    rows, compared = [], []
-    for load in results.loads():
-        for system, released in RELEASE_OF.items():
-            ratios = [results.ratio((load['name'], load['data'], system), (load['name'], load['data'], released), name)
-                      for name in measures]
-            if ratios[0].value is not None:
-                compared.append([ratio.value for ratio in ratios])
-                rows.append([system, *load_cells(load), *map(number, compared[-1]), range_of(ratios[0])])
-    if compared:
-        columns = [[value for value in column if value] for column in zip(*compared)]
-        rows.append(['Geometric mean', '', '', '', *(number(statistics.geometric_mean(one)) if one else NONE for one in columns), ''])
-    return table(['Current / released', *LOAD_HEADS, *measures.values(), 'Requests/s, all rounds'], rows)
+def simulation(results: Results) -> str:
+    return table(['Scenarios', 'Runs', 'Runs per CPU second', 'Events per CPU second'], [
+        [f'`scenarios/{load["data"]}`', number(sum(results.rounds(series_of(load), 'runs').values())),
+         *median_cells(results, load, 'runs_per_cpu_second', 'events_per_cpu_second')] for load in results.loads(workload='simulate')])
 
 
-def ratio_table(results: Results) -> str:
-    return table(['Measure', 'Ratio', 'Range of rounds'],
-                 [[title, number(ratio.value), range_of(ratio)] for title, ratio in headline_ratios(results).items()])
+def summary(results: Results) -> str:
+    """For the README, with two significant digits."""
+    def rough(value: float | None) -> str:
+        return NONE if value is None else f'{float(f"{value:.2g}"):,.{0 if value >= 9.95 else 1 if value >= 0.995 else 2}f}'
+
+    rows = []
+    for load in results.compared_loads():
+        if load['data'] != UNCACHED:
+            peer, uncached = load['peers'][0], results.loads(title=load['title'], data=UNCACHED)
+            rows.append([label(load), results.version(peer), rough(results.speedup(load, peer).value),
+                         rough(results.speedup(uncached[0], peer).value if uncached else None)])
+    partition = converge(10_000)
+    pause = results.median((SWITCH.name, SWITCH.data, QUORATE), 'to_strong_ms')
+    healing = results.median((partition.name, partition.data, QUORATE), 'converge_ms')
+    runs = results.median((SIMULATION.name, SIMULATION.data, SIMULATOR), 'runs_per_cpu_second')
+    return (f'{table(["Load", "Against", "Data in the cache", "Three times the cache"], rows)}\n\n'
+            f'A switch to strong under load pauses writes for {rough(pause)} ms. After a partition with {partition.partitioned_puts:,} '
+            f'puts on each side, the nodes\nconverge in {rough(healing)} ms. The simulator checks {rough(runs)} runs per CPU second.')
+
+
+def details(results: Results) -> str:
+    """Every system under every load. In parentheses is the ratio to the released node."""
+    def cell(load: Record, system: str, name: str) -> str:
+        series = series_of(load, system)
+        ratio = results.ratio(series, series_of(load, RELEASE_OF[system]), name).value if system in RELEASE_OF else None
+        return number(results.median(series, name)) + ('' if ratio is None else f' ({ratio:.2f})')
+
+    heads = {'requests_per_second': 'Requests/s (current / released)', 'p50_ms': 'p50 ms', 'p99_ms': 'p99 ms', 'p999_ms': 'p99.9 ms',
+             'cpu_us': 'CPU µs', 'disk_bytes': 'Disk bytes', 'rss_mb': 'RSS MB'}
+    return table(['Load', 'System', *heads.values()], [
+        [f'{load["name"]}:{load["data"]}', system, *(cell(load, system, name) for name in heads)]
+        for load in results.loads() for system in results.record['versions'] if results.rounds(series_of(load, system), 'p50_ms')])
 
 
 def suite_table(results: Results) -> str:
@@ -155,44 +158,43 @@ def suite_table(results: Results) -> str:
                   'Disk MB per node', 'Target'], rows)
 
 
-def sections(results: Results) -> dict[str, str]:
-    """By the names of their markers in the page."""
-    return {'same_client': same_client(results), 'setup': setup(results), 'throughput': throughput(results),
-            'latency': latency(results), 'resources': resources(results), 'variants': variants(results),
-            'compaction': compaction(results), 'ratios': ratio_table(results)}
+# A section's markers in its page have the name of its function.
+SECTIONS = {PAGE: (setup, switches, convergence, against_etcd, against_redis, resources),
+            ROOT / 'docs/internals/performance.md': (simulation,), ROOT / 'README.md': (summary,)}
 
 
-def fill(page: str, results: Results) -> str:
+def fill(path: pathlib.Path, page: str, results: Results) -> str:
     """Replaces the text between each section's markers."""
-    for name, text in sections(results).items():
-        found = re.search(f'<!-- generated: {name} -->\n(.*?)<!-- end -->', page, re.DOTALL)
+    for section in SECTIONS[path]:
+        found = re.search(f'<!-- generated: {section.__name__} -->\n(.*?)<!-- end -->', page, re.DOTALL)
         if not found:
-            raise SystemExit(f'{PAGE}: the markers of the section "{name}" are missing')
-        page = f'{page[:found.start(1)]}\n{text}\n\n{page[found.end(1):]}'
+            raise SystemExit(f'{path}: the markers of the section "{section.__name__}" are missing')
+        page = f'{page[:found.start(1)]}\n{section(results)}\n\n{page[found.end(1):]}'
     return page
 
 
 def report(results: Results, *, publish: bool) -> None:
-    """Exits with an error, and publishes nothing, if a load has failed."""
+    """Exits with an error if a round has failed. The page then names that round."""
     is_suite = results.record['settings']['loads'] in SUITES
-    texts = [suite_table(results)] if is_suite else sections(results).values()
-    has_release = any(system in results.record['versions'] for system in RELEASE_OF.values())
-    print('', *texts, *([release(results)] if has_release else []), sep='\n\n', flush=True)
-    if failures := results.failures():
-        sys.exit('\n'.join(['', 'These loads FAILED and are left out above:', *failures]))
+    sections = (suite_table,) if is_suite else (setup, against_etcd, against_redis, switches, convergence, simulation)
+    texts = [section(results) for section in (details, *sections)]
+    print('', *(text for text in texts if not text.endswith('---|')), sep='\n\n', flush=True)  # only tables with rows
     if publish and is_suite:
         sys.exit(f'{PAGE.name} has no generated section for a suite; nothing was published')
     if publish:
-        PAGE.write_text(fill(PAGE.read_text(encoding='utf-8'), results), encoding='utf-8')
+        for path in SECTIONS:
+            path.write_text(fill(path, path.read_text(encoding='utf-8'), results), encoding='utf-8')
         results.save(PAGE.with_suffix('.json'))
         # Debian installs Matplotlib for its own interpreter, which need not be the first on PATH.
         subprocess.run(['/usr/bin/python3', HERE / 'peers_plot.py', PAGE.with_suffix('.json'), PAGE.with_suffix('.svg')], check=True)
+    if failures := results.failures():
+        sys.exit('\n'.join(['', 'These rounds FAILED and are left out above:', *failures]))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('results', type=pathlib.Path, help='JSON file of peers_bench.py')
-    parser.add_argument('--publish', action='store_true', help=f'update {PAGE.name}, its plot and its JSON file')
+    parser.add_argument('--publish', action='store_true', help='update the README, the performance pages, the plot and the JSON file')
     given = parser.parse_args()
     report(Results.read(given.results), publish=given.publish)
 

@@ -5,7 +5,7 @@ import pathlib
 import statistics
 from typing import Any
 
-from peers_loads import ETCD, LARGE_CACHE, QUORATE, REDIS
+from peers_loads import UNCACHED
 
 Record = dict[str, Any]
 Series = tuple[str, str, str]  # load, data set, system
@@ -37,73 +37,53 @@ class Results:
         unfinished.write_text(f'{{\n{fields}\n}}\n', encoding='utf-8')
         unfinished.replace(path)
 
-    def loads(self) -> list[Record]:
-        """In the order of tables and plots: by data set, then puts, gets and mixes."""
-        return sorted(self.record['loads'],
-                      key=lambda load: (load['data'] == 'large', load['workload'] != 'set', load['workload'] != 'get'))
+    def add_loads(self, loads: list[Record]) -> None:
+        """A known load keeps its position."""
+        self.record['loads'] = list({(load['name'], load['data']): load for load in [*self.record['loads'], *loads]}.values())
 
-    def keys(self, data: str) -> int:
-        return int(self.record['settings']['keys' if data == 'large' else 'small_keys'])
+    def forget(self, series: Series) -> None:
+        self.record['runs'] = [run for run in self.record['runs'] if (run['load'], run['data'], run['system']) != series]
+
+    def loads(self, **fields: Any) -> list[Record]:
+        """Those with these values."""
+        return [load for load in self.record['loads'] if all(load[name] == value for name, value in fields.items())]
+
+    def compared_loads(self) -> list[Record]:
+        """Those that have a peer, with the loads of one peer adjacent."""
+        return sorted((load for load in self.loads() if load['peers']), key=lambda load: load['peers'][0].lower())
+
+    def version(self, system: str) -> str:
+        return str(self.record['versions'].get(system, system))
 
     def failures(self) -> list[str]:
         return [f'{run["load"]}:{run["data"]}, {run["system"]}: {run["failure"]}' for run in self.record['runs'] if 'failure' in run]
 
+    def passed(self, series: Series) -> list[Record]:
+        return [run for run in self.record['runs'] if (run['load'], run['data'], run['system']) == series and 'failure' not in run]
+
     def rounds(self, series: Series, statistic: str) -> dict[int, float]:
-        return {run['round']: run[statistic] for run in self.record['runs']
-                if (run['load'], run['data'], run['system']) == series and run.get(statistic) is not None}
+        return {run['round']: run[statistic] for run in self.passed(series) if run.get(statistic) is not None}
 
     def median(self, series: Series, statistic: str) -> float | None:
         values = self.rounds(series, statistic).values()
         return statistics.median(values) if values else None
 
-    def ratio(self, above: Series, below: Series, statistic: str = 'requests_per_second', below_statistic: str = '') -> Ratio:
-        dividend, divisor = self.median(above, statistic), self.median(below, below_statistic or statistic)
-        divisors = self.rounds(below, below_statistic or statistic)
+    def ratio(self, above: Series, below: Series, statistic: str = 'requests_per_second') -> Ratio:
+        dividend, divisor = self.median(above, statistic), self.median(below, statistic)
+        divisors = self.rounds(below, statistic)
         return Ratio(dividend / divisor if dividend is not None and divisor else None,
                      [value / divisors[number] for number, value in self.rounds(above, statistic).items() if divisors.get(number)])
 
+    def speedup(self, load: Record, other: str) -> Ratio:
+        """Above 1 if Quorate is faster than the other system."""
+        ours, theirs = series_of(load), series_of(load, other)
+        return self.ratio(theirs, ours, 'p50_ms') if load['by_latency'] else self.ratio(ours, theirs)
+
+
+def series_of(load: Record, system: str = '') -> Series:
+    return load['name'], load['data'], system or load['system']
+
 
 def label(load: Record) -> str:
-    return ', '.join([load['title'], *(['Zipfian'] if load['distribution'] == 'zipfian' else []),
-                      *(['all nodes'] if load['spread'] else [])])
-
-
-def headline_ratios(results: Results) -> dict[str, Ratio]:
-    """By title."""
-    def to_peer(load: str, data: str, peer: str) -> Ratio:
-        return results.ratio((load, data, QUORATE), (load, data, peer))
-
-    def to_small(load: str) -> Ratio:
-        return results.ratio((load, 'large', QUORATE), (load, 'small', QUORATE))
-
-    def tail_to_median(load: str) -> Ratio:
-        return results.ratio((load, 'large', QUORATE), (load, 'large', QUORATE), 'p999_ms', 'p50_ms')
-
-    sets = ('small', 'large')
-    return {
-        'Sustained pipelined puts, large set / small set': to_small('sustained-put'),
-        'The same right after a restart, with a cold cache':
-            results.ratio(('cold-put', 'large', QUORATE), ('sustained-put', 'small', QUORATE)),
-        'Sustained pipelined puts, large set, p99.9 / p50': tail_to_median('sustained-put'),
-        'Pipelined eventual puts, large set, p99.9 / p50': tail_to_median('eventual-put'),
-        'Pipelined linearizable gets, large set / small set': to_small('pipelined-get'),
-        **{f'Strong puts, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('put', data, ETCD) for data in sets},
-        **{f'Linearizable gets, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('get', data, ETCD) for data in sets},
-        **{f'Pipelined eventual puts, {data} set, Quorate / Redis': to_peer('eventual-put', data, REDIS) for data in sets},
-        'Pipelined puts, small set, eventual / strong':
-            results.ratio(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)),
-        **{f'Pipelined stale gets, {data} set, Quorate / Redis': to_peer('stale-get', data, REDIS) for data in sets},
-        **variant_ratios(results),
-    }
-
-
-def variant_ratios(results: Results) -> dict[str, Ratio]:
-    """Those of Quorate with a large cache, if the run had it."""
-    found = {}
-    if LARGE_CACHE in results.record['versions']:
-        ours, theirs = ('eventual-put', 'large', LARGE_CACHE), ('eventual-put', 'large', REDIS)
-        found['Pipelined linearizable gets, large set with a large cache / small set'] = results.ratio(
-            ('pipelined-get', 'large', LARGE_CACHE), ('pipelined-get', 'small', QUORATE))
-        found['Pipelined eventual puts, large set, Quorate with a large cache / Redis'] = results.ratio(ours, theirs)
-        found['RSS during those puts, Quorate with a large cache / Redis'] = results.ratio(ours, theirs, 'rss_mb')
-    return found
+    return ', '.join([load['title'], *([load['data']] if load['data'] in ('large', UNCACHED) else []),
+                      *(['Zipfian'] if load['distribution'] == 'zipfian' else []), *(['all nodes'] if load['spread'] else [])])

@@ -47,7 +47,7 @@ def main():
     rows = []
     with clusters.Quorate(given) as cluster:
         for mode, namespace, route, distance in (('strong', 'default', 'the leader', 0), ('strong', 'default', 'a follower', 1),
-                                                 ('eventual', cluster.eventual_namespace, 'any node', 0)):
+                                                 ('eventual', 'carts', 'any node', 0)):
             with Client(given.port + (cluster.leader() + distance) % 3, namespace) as client:
                 client.retry('SET', 'ready', 1)
                 rows += [[mode, route, *row] for row in measure(client, given)]

@@ -3,7 +3,7 @@
 : "${root:?}"
 
 # shellcheck disable=SC2034  # read by need_packages
-packages_plot='python3-matplotlib:python:matplotlib'
+packages_plot='python3-matplotlib:python:matplotlib' packages_sockets='iproute2:command:ss'
 
 # run_cluster_bench NAME [--OPTION...] — runs on -O2 programs. --with-release builds the last release's node in the same way, and
 # becomes --released-node.
@@ -11,7 +11,7 @@ run_cluster_bench() {
   bench=$1
   shift
   configure_optimized
-  [ "$bench" != peers ] || need_packages try peers plot
+  [ "$bench" != peers ] || need_packages try peers plot sockets
   case $bench in
     grpc | history | kubernetes | peers)
       build_quietly build-package tests/bench/grpc_load
@@ -24,7 +24,9 @@ run_cluster_bench() {
       esac
       ;;
   esac
-  [ "$bench" != failover ] || build_quietly build-package sim/quorate-sim
+  case $bench in
+    failover | peers) build_quietly build-package sim/quorate-sim ;;
+  esac
   build_quietly build-package tools/cli/quorate
   case " $*" in
     *' --node'*) ;;
@@ -53,7 +55,7 @@ run_benches() {
   previous=''
   for word in "$@"; do
     case $previous:$word in
-      --loads:* | --systems:* | --node:* | --released-node:* | --etcd:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
+      --loads:* | --systems:* | --node:* | --released-node:* | --etcd:* | --redis:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
     previous=$word
