@@ -131,6 +131,18 @@ void WriteQuota(const StateSummary& state, ValueWriter& out) {
   WriteField("most_bytes", state.quota.bytes, out);
 }
 
+// A follower acknowledges a strong write before it has applied it, so a read first brings the replica up to date. Without a
+// leader, or if the read fails, the replica is shown as it is.
+void ShowQuota(Call& call, GroupId group, const StateSummary& state) {
+  const GroupStatus raft = call.node().view.StatusOf(group).value_or(GroupStatus{});
+  if (raft.mode != Mode::kStrong || raft.leader == NodeId()) return WriteQuota(state, call.reply());
+  api::Operation<StateSummary> read = api::ReadReplica(group);
+  read.finish = [group](const NodeContext& node, const service::Result&) {
+    return api::FindReplica(node, group);
+  };
+  Run(call, std::move(read), WriteQuota);
+}
+
 void WriteHistory(const StateSummary& summary, ValueWriter& out) {
   const std::optional<history::State>& stored = summary.stored_history;
   const history::State state = stored.value_or(history::State{.max_revisions = 0, .max_bytes = 0});
@@ -296,7 +308,7 @@ void ShowOrSetQuota(Call& call, Arguments arguments) {
   const std::optional<StateSummary> state =
       ValueOrFail(call, api::FindReplica(call.node(), *group));
   if (!state) return;
-  if (arguments.size() == 1) return WriteQuota(*state, call.reply());
+  if (arguments.size() == 1) return ShowQuota(call, *group, *state);
   const std::int64_t max_rows = ParseInteger(arguments[1]).value_or(-1);
   const std::int64_t max_bytes = ParseInteger(arguments[2]).value_or(-1);
   if (max_rows < 0 || max_bytes < 0) return call.Fail(GenericError(kQuotaSyntax));

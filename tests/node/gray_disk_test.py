@@ -66,6 +66,17 @@ class GrayDiskTest(unittest.TestCase):
         self.slow.unlink()
         self.write_until(lambda: 'disk_slow' not in alarms(self.cluster, 1), 'the alarm clears')
 
+    def test_a_slow_follower_shows_the_usage_of_the_writes_that_it_has_acknowledged(self):
+        move_leader(self.cluster, 'default', 2)
+        self.slow.symlink_to('node1/log')
+        with self.cluster.client(1) as client:
+            for rows in range(1, 4):
+                client.retry('SET', rows, 'value')
+                self.assertEqual(client.fields('NS.QUOTA', 'default')['rows'], rows)
+            for node in (2, 3):
+                self.cluster.stop(node)
+            self.assertEqual(client.fields('NS.QUOTA', 'default')['rows'], 3)
+
     def test_a_member_whose_disk_hangs_can_be_removed_as_lost_while_it_runs(self):
         self.client.retry('NS.CREATE', 'carts', 'eventual')
         self.hang.symlink_to('node1/log')
