@@ -3,6 +3,7 @@
 
 usage: salvage_test.py QUORATE_NODE
 """
+import contextlib
 import itertools
 import json
 import pathlib
@@ -53,6 +54,21 @@ class SalvageTest(unittest.TestCase):
             for first in range(0, len(rows), 20):
                 client.retry('MSET', *(word for row in rows[first:first + 20] for word in row))
             client.retry('EXPIRE', 'key0999', 10_000)
+        if 'snapshot_every' in settings:
+            self.wait_for_compaction()
+
+    def wait_for_compaction(self):
+        """The log is compacted after a flush in the background, for which a stopping node does not wait."""
+        cluster = self.cluster
+
+        def is_compacted():
+            with tempfile.TemporaryDirectory(dir=cluster.directory) as copy:
+                with contextlib.suppress(shutil.Error):  # the node has deleted a file
+                    shutil.copytree(cluster.data(1), copy, dirs_exist_ok=True)
+                log = re.search(r'namespace 0: .*; log (\d+) to (\d+)', cluster.run(NODE, 'check', copy).stdout)
+            return log and int(log[2]) - int(log[1]) < cluster.settings['snapshot_every'] + cluster.settings['log_keep']
+
+        wait_until(is_compacted, 'the log is compacted')
 
     def damage_log(self, key):
         self.cluster.kill()
@@ -127,6 +143,7 @@ class SalvageTest(unittest.TestCase):
             client.retry('MSET', *(word for row in newer.items() for word in row))
             for _ in range(60):  # so that the log is compacted
                 client.retry('SET', 'filler', 1)
+        self.wait_for_compaction()
         self.cluster.stop(1)
         damage_values(self.cluster, newer['key0500'])
         report, rows = self.salvage()
