@@ -7,6 +7,7 @@ import pathlib
 import sys
 import unittest
 
+from admin_api import wait_until_version
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -30,12 +31,13 @@ class LateDeletesTest(unittest.TestCase):
     def test_a_deleted_key_stays_deleted(self):
         cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, allow_faults=True))
         cluster.create(NODE)
+        wait_until_version(cluster, 6, *cluster.ids)
         admin = self.enterContext(cluster.client(1))
         for name in CASES:
             wait_until(lambda: admin('NS.CREATE', name, 'eventual') and admin('NS.USE', name) == 'OK', f'{name} exists')
         one, three = ({name: self.enterContext(cluster.client(node, name)) for name in CASES} for node in (1, 3))
         for client in three.values():
-            client.retry('SET', 'ready', 'v')
+            client.retry('KV.PUT', 'ready', 'v', 'W', 'all')  # so that it is no late write
         three['del'].retry('CLUSTER.CUT', 1, 2)
         for name, commands in CASES.items():
             self.assertEqual(three[name].retry('SET', 'k', 'late'), 'OK')

@@ -99,6 +99,7 @@ class LateWritesTest(unittest.TestCase):
             self.assertIsInstance(three('SET', 'lock', 'three', 'NX'), Error)
             self.client(1, name).retry('SET', '<b>', 'strong')
         self.wait_for_alarms(1, 'late_writes_owed')
+        self.wait_for_events(1, 'late.owed')  # the node samples its debts, and would miss a brief one
         self.wait_for_alarms(3, 'fallback_active')
         admin_api.wait_until_ready(self.cluster, 3)
         self.wait_for_events(3, 'fallback.allowed', 'fallback.started')
@@ -117,7 +118,7 @@ class LateWritesTest(unittest.TestCase):
             self.assertEqual((record['key'], record['value'], record['late'], record['loser']['node']), ('<b>', 'late', 'outranked', 3))
             self.cli(f'ns conflicts {name} --clear', 'is cleared')
         self.wait_for_alarms(1)
-        self.wait_for_events(1, 'late.owed', 'late.decided', 'late.settled', 'late.cleared')
+        self.wait_for_events(1, 'late.decided', 'late.settled', 'late.cleared')
 
     def test_a_forced_switch_lists_and_only_a_list_that_was_read_is_cleared(self):
         self.start(carts='eventual')
