@@ -39,6 +39,7 @@ class RefusalsTest(unittest.TestCase):
     def test_without_a_quorum(self):
         self.up()
         self.assertEqual(ask(PLACE, 'SET', 'a', 1), '+OK\r\n')
+        self.assertEqual(ask(PLACE, 'GET', 'a'), '$1\r\n1\r\n')  # a follower acknowledges a write before it applies it
         self.quorate('dev', 'kill', 2)
         self.quorate('dev', 'kill', 3)
         for words in (('SET', 'a', 2), ('DEL', 'a'), ('DEL', 'a', 'b'), ('GET', 'a'), ('INCR', 'a')):

@@ -55,7 +55,7 @@ class WaitTest(unittest.TestCase):
             self.assertIn(replies, ('+OK\r\n:1\r\n', '+OK\r\n:2\r\n'))
 
         self.quorate('dev', 'pause', 3)
-        self.assertEqual(client.ask(('SET', 'a', 3), ('WAIT', 2, 100)), '+OK\r\n:1\r\n')
+        self.assertEqual(client.ask(('SET', 'a', 3), ('WAIT', 1, 0), ('WAIT', 2, 100)), '+OK\r\n:1\r\n:1\r\n')
         gone = self.client()
         gone.socket.sendall(common.request('SET', 'b', 1) + common.request('WAIT', 2, 0))
         gone.socket.close()
