@@ -6,6 +6,7 @@ usage: history_test.py QUORATE QUORATE_NODE
 import json
 import os
 import pathlib
+import shutil
 import socket
 import subprocess
 import sys
@@ -208,11 +209,26 @@ class RecoveryTest(HistoryCase):
         self.start_forced(cluster)
 
     def test_forcing_a_new_cluster_restarts_a_history_in_the_state_or_only_in_the_log(self):
-        for end, stored in ((GrpcCluster.stop, 'namespace 1: strong, 3 rows'), (GrpcCluster.kill, 'namespace 1: strong, 0 rows')):
-            cluster = self.cluster()
+        def fill_and_stop(cluster):
             example.fill(cluster)
-            end(cluster, 1)
-            self.assertIn(stored, cluster.run(NODE, 'check', 'node1').stdout)
+            cluster.stop(1)
+
+        def fill_and_crash(cluster):
+            """Any pause between the writes flushes the state store, so it is replaced with a copy from before them."""
+            cluster.add_namespace(NAMESPACE, history=True)
+            cluster.stop(1)
+            state = cluster.data(1) / 'map'
+            copy = shutil.copytree(state, cluster.directory / 'copy')
+            cluster.start(NODE, 1)
+            example.fill(cluster)
+            cluster.kill()
+            shutil.rmtree(state)
+            copy.rename(state)
+
+        for fill, rows in ((fill_and_stop, 3), (fill_and_crash, 0)):
+            cluster = self.cluster()
+            fill(cluster)
+            self.assertIn(f'namespace 1: strong, {rows} rows', cluster.run(NODE, 'check', 'node1').stdout)
             self.force(cluster)
             self.assert_restarted(cluster)
             cluster.kill()
