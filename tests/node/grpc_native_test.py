@@ -195,10 +195,12 @@ class NativeTest(unittest.TestCase):
             status = namespaces.Inspect(**ns)
             self.assertEqual((status.namespace, status.keys, status.HasField('history')), (created, 1, history))
             self.assertEqual(failure(self.two.kv.Put, **ns, key=b'more'), refused('RESOURCE_EXHAUSTED', 'OVERQUOTA'))
+            wait_until(lambda: self.one.kv.Get(**ns, key=b'key').HasField('kv'), 'node 1 has applied the write')
             watch = self.one.kv.Watch(**ns)
             next_response(watch)
             self.assertEqual(namespaces.Drop(**ns).id, created.id)
             self.assertEqual(failure(namespaces.Inspect, **ns), refused('NOT_FOUND', 'NONAMESPACE'))
+            self.assertRaises(grpc.RpcError, next_response, watch)  # an unread progress report would hold back the status
             self.assertEqual(watch.code(), grpc.StatusCode.NOT_FOUND)
         self.assertEqual(failure(namespaces.Create, namespace='No Name'), refused('INVALID_ARGUMENT', 'ERR'))
         self.assertEqual(failure(namespaces.Drop, namespace='default'), refused('INVALID_ARGUMENT', 'ERR'))
