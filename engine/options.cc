@@ -90,7 +90,8 @@ absl::Status Validate(const Options& options) {
   check.Positive("max_lent_sessions", options.max_lent_sessions);
   check.Demand(options.max_cluster_version >= kClusterVersion1 &&
                    options.max_cluster_version <= kLatestClusterVersion,
-               "max_cluster_version", "must be from 1 to 5");
+               "max_cluster_version",
+               absl::StrCat("must be from 1 to ", kLatestClusterVersion.value()).c_str());
   CheckKv(check, options.kv);
   CheckEra(check, options.era);
   return check.status();
