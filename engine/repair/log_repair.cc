@@ -37,6 +37,54 @@ NodeSet OtherMembers(const Raft& raft) {
   return members;
 }
 
+// Timestamps ascend within one log.
+bool CannotShareLog(const OriginPlace& a, const OriginPlace& b) {
+  return a.seq == b.seq ? a != b : (a.seq <=> b.seq) != (a.stamp <=> b.stamp);
+}
+
+EraSlot& SlotOfOriginLog(const Logs& logs, const LogId& log) {
+  return *logs.eras().Find({log.group, log.era});
+}
+
+// Has the effect of that peer's report of a fork.
+void ReportForkAtGap(const Logs& logs, const LogId& log, NodeId peer) {
+  logs.eras().Run(logs.context(), SlotOfOriginLog(logs, log), [&](Era& era, EraContext& in) {
+    if (Contains(in.members, peer))
+      era.OnMessage(in, peer, EraEntries{log.origin, logs.EndOf(log), {}});
+  });
+}
+
+// Whether a place in a peer's log contradicts the places on either side of a gap.
+bool ContradictsGap(const LogBatch& theirs, const OriginPlace& before, const GapAnchor& anchor) {
+  const auto contradicts = [&](const OriginPlace& place) {
+    return CannotShareLog(place, before) || CannotShareLog(place, anchor.place) ||
+           (place.seq.value() == anchor.last_unreadable() && !anchor.Confirms(place));
+  };
+  OriginPlace at = theirs.before;
+  for (const OriginEntry& entry : theirs.origin_entries) {
+    if (contradicts(at)) return true;
+    at = PlaceAfter(at, entry);
+  }
+  return contradicts(at);
+}
+
+// A tip within a gap cannot be compared. But if it is adopted, and no member has the entry after it, the log ends there for all
+// others. Returns whether the fork repair is about to replace this node's log.
+bool YieldsAtGap(const Logs& logs, const LogId& log, std::uint64_t first, const OriginGap& gap,
+                 std::uint64_t in_peer_state) {
+  const Era& era = SlotOfOriginLog(logs, log).era;
+  const std::optional<OriginPlace> tip = era.BranchAdoptedByPeer(log.origin);
+  if (!tip || logs.IsMaker(log.origin) || era.IsAdopted(log.origin) || tip->seq.value() < first ||
+      tip->seq.value() < in_peer_state || tip->seq.value() >= gap.anchor().last_unreadable())
+    return false;
+  for (const NodeId member : OtherMembers(logs.raft(log))) {
+    if (era.CountAdoptedBy(member) > 0) ReportForkAtGap(logs, log, member);
+  }
+  return std::ranges::any_of(era.forks().table(), [&](const auto& one) {
+    return one.first.second == log.origin && !one.second.is_beyond_repair;
+  });
+}
+
 }  // namespace
 
 bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
@@ -200,6 +248,9 @@ void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Repa
   if (!pass.hole || pass.hole->position != reply.wanted ||
       (pass.gap && pass.gap->wanted() != reply.wanted.number))
     return logs.step().out.Drop(DropReason::kStaleReply);
+  // The entries that would have shown the fork to that peer cannot be sent.
+  if (pass.gap && ContradictsGap(reply.batch, pass.read_upto, pass.gap->anchor()))
+    ReportForkAtGap(logs, log, from);
   if (reply.verdict != RepairVerdict::kEntries) {
     pass.hole->replies.insert_or_assign(from, reply);
     return Decide(logs, log, pass);
@@ -259,6 +310,8 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   }
   if (has_forked && SkipCommonEntries(logs, log, pass)) return;
   if (pass.gap && (is_lacked || in_peer_state < number) && RecoverFromRows(logs, log, pass)) return;
+  if (pass.gap && have_all_replied && YieldsAtGap(logs, log, pass.next, *pass.gap, in_peer_state))
+    return;
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
   const bool is_own = logs.IsOwnOrigin(log) ||
                       (pass.gap && logs.ForksOf(log).Has(log.origin) && logs.IsMaker(log.origin));

@@ -277,6 +277,25 @@ void RestoreNodeCBesideB(ForkedCluster& cluster) {
   nodes.Run(Seconds(2));
 }
 
+// The adopted branch ends at entry 4.
+TEST(Fork, APeerThatMissedTheRepairYieldsWhereverItsLogIsDamaged) {
+  for (const auto& [first, last] :
+       {std::pair(2U, 3U), {2U, 4U}, {2U, 6U}, {4U, 4U}, {4U, 5U}, {5U, 6U}, {1U, 9U}}) {
+    SCOPED_TRACE(::testing::Message() << first << " " << last);
+    ForkedCluster cluster;
+    Cluster& nodes = cluster.nodes;
+    RestoreNodeCBesideB(cluster);
+    for (int i = 0; i < 8; ++i) cluster.Write(kC, "overwritten", std::to_string(i));
+    nodes.Crash(kB);
+    nodes.Heal();
+    nodes.Run(Seconds(8));
+    for (std::uint64_t entry = first; entry <= last; ++entry)
+      nodes.log(kB).Damage(kEventual, entry, OriginId(3));
+    nodes.Boot(kB);
+    cluster.ExpectHealed();
+  }
+}
+
 TEST(Fork, APeerThatFetchesTheOtherBranchIsNoCopy) {
   for (const int delay_ms : {0, 300, 600}) {
     SCOPED_TRACE(delay_ms);
