@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/late/place_query.h"
 #include "engine/replica/status.h"
 #include "engine/request/eventual_requests.h"
 
@@ -32,7 +33,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       heartbeats_(identity_.node),
       time_(recovered, options),
       removal_(recovered),
-      has_booted_with_damage_(recovered.has_unreadable_entries) {
+      has_seen_log_damage_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
@@ -66,7 +67,7 @@ const Effects& Replica::Start(Now now) {
     groups_.Touch(id);
   }
   modes_.eras().StartAll(context);
-  if (has_booted_with_damage_) log_repair_.VerifyAll({context, modes_.eras()});
+  if (has_seen_log_damage_) log_repair_.VerifyAll({context, modes_.eras()});
   Settle(context);
   return EndStep();
 }
@@ -159,6 +160,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         unreplicated_.SetHeadroom(in.headroom_bytes);
         if (in.space == space_) return;
         step.space = space_ = in.space;
+        late_.TouchGroups(context);
         budget_.RequestSweep();
         if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
         for (const GroupId group : groups_.Led())
@@ -169,6 +171,8 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         if (!fallback_.OnOriginRead(context, in)) OnOriginRead(context, in);
       },
       [&](const LogDamaged&) {
+        has_seen_log_damage_ = true;
+        late_.TouchGroups(context);
         log_repair_.VerifyAll({context, eras});
       },
       [&](const StateDamaged& in) {
@@ -308,9 +312,12 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
         repair_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *request);
       } else if (const auto* repair = std::get_if<RepairReply>(&message.message)) {
         const Logs logs(context, modes_.eras());
-        if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair) &&
-            !state_rebuild_.OnReply(logs, frame.from, message.group, *repair))
+        if (IsPlaceQuery(repair->wanted)) {
+          drain_.OnPlace(context, frame.from, message.group, *repair);
+        } else if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair) &&
+                   !state_rebuild_.OnReply(logs, frame.from, message.group, *repair)) {
           log_repair_.OnReply(logs, frame.from, message.group, *repair);
+        }
       } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
         ForkRepair::OnOriginRequest(context, frame.from, *origin);
       } else if (const auto* query = std::get_if<ConflictsRequest>(&message.message)) {
@@ -533,7 +540,7 @@ void Replica::Settle(ReplicaContext& context) {
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
-    drain_.Drive(context);
+    drain_.Drive(context, /*may_keep_logs=*/!has_seen_log_damage_ && space_ != Space::kLow);
   } while (groups_.has_unfinished() || !out_.events.touched.empty() ||
            !out_.events.eventual.empty());
   heartbeats_.TrackTouchedGroups(context);

@@ -206,7 +206,7 @@ class Replica {
   RepairServer repair_server_;
   StateRebuild state_rebuild_;
   RowServer row_server_;
-  bool has_booted_with_damage_ = false;
+  bool has_seen_log_damage_ = false;
 };
 
 }  // namespace quorate

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/late/place_query.h"
+#include "engine/raft/quorum.h"
+
 namespace quorate {
 namespace {
 
@@ -62,7 +65,7 @@ void LateDrain::Drain::Restart() {
   retry_at = kNever;
 }
 
-void LateDrain::Drive(ReplicaContext& context) {
+void LateDrain::Drive(ReplicaContext& context, bool may_keep_logs) {
   for (const GroupId group : context.groups.touched()) {
     Raft* const raft = context.groups.Find(group);
     if (raft == nullptr) continue;
@@ -75,7 +78,7 @@ void LateDrain::Drive(ReplicaContext& context) {
     } else {
       Forget(group);
     }
-    context.late.Release(context, *raft);
+    context.late.Release(context, *raft, may_keep_logs);
   }
 }
 
@@ -131,13 +134,53 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
   if (was_sent || place == last || place == late.decided || (has_branch && place == OriginPlace()))
     return OnCursorInLog(context, id, drain, place);
   if (!is_fallback && !has_branch && EndsBeforeCursor(context, id, last, place))
-    return context.late.SetDecided(id, last);
+    return CheckShortCopy(context, id, cursor);
   if (place.seq <= late.decided.seq || place.seq >= last.seq)
     return OnFork(context, id, drain, place);
   context.late.SetChecked(id, false);
   if (drain.prober.is_reading()) return;
   drain.probed = place;
   drain.prober.Read(context.step, id, late.log, OriginSeq(place.seq.value() - 1));
+}
+
+// Only an absentee can be on another branch than the cut. If no member can compare its copy, that counts as decided: submitting
+// it would list every write that was overwritten since.
+void LateDrain::CheckShortCopy(ReplicaContext& context, const LateLogId& id, Cursor& cursor) {
+  StepContext& step = context.step;
+  Raft& raft = context.groups.at(id.group);
+  const OriginPlace& last = context.late.logs().at(id).log.last();
+  const NodeSet members = raft.configuration().Members();
+  const auto is_unsure = [&](NodeId node) {
+    return node == raft.self() || Contains(cursor.unsure, node);
+  };
+  const bool is_due = cursor.query_at == kNever;
+  if (!raft.late().Owes(raft.self(), id.era) || std::ranges::all_of(members, is_unsure) ||
+      (is_due && IsQuorum(raft.configuration(), is_unsure)))
+    return context.late.SetDecided(id, last);
+  context.late.SetChecked(id, false);
+  if (!is_due) return;
+  cursor.query_at = step.now.mono + step.options.resend;
+  for (const NodeId member : members) {
+    if (!is_unsure(member)) raft.Send(step, member, RepairRequest{PlaceQuery(id, last.seq)});
+  }
+}
+
+void LateDrain::OnPlace(ReplicaContext& context, NodeId from, GroupId group,
+                        const RepairReply& reply) {
+  const LateLogId id{group, reply.wanted.era, reply.wanted.origin};
+  const LateLog* const late = context.late.Find(id);
+  const auto found = drains_.find(group);
+  if (late == nullptr || late->pending() == 0 || found == drains_.end() ||
+      found->second.cursors[id].query_at == kNever)
+    return context.step.out.Drop(DropReason::kStaleReply);
+  const OriginPlace& place = reply.batch.before;
+  if (place == late->log.last()) {
+    context.late.SetDecided(id, place);
+  } else if (place.seq == late->log.last().seq) {
+    OnFork(context, id, found->second, place);
+  } else {
+    Insert(found->second.cursors[id].unsure, from);
+  }
 }
 
 void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drain& drain,
@@ -285,6 +328,11 @@ void LateDrain::ArmRetry(const StepContext& step, Drain& drain) {
 void LateDrain::OnTimer(ReplicaContext& context) {
   const StepContext& step = context.step;
   for (auto& [group, drain] : drains_) {
+    for (auto& [id, cursor] : drain.cursors) {
+      if (step.now.mono < cursor.query_at) continue;
+      cursor.query_at = kNever;
+      context.groups.Touch(group);
+    }
     if (step.now.mono < drain.retry_at) continue;
     const bool has_stalled = !drain.window.sent.empty();
     drain.pause = std::min(drain.pause * 2, step.options.election_timeout_max * 2);
@@ -298,7 +346,10 @@ void LateDrain::OnTimer(ReplicaContext& context) {
 
 MonoTime LateDrain::NextWakeup() const {
   MonoTime at = kNever;
-  for (const auto& [group, drain] : drains_) at = std::min(at, drain.retry_at);
+  for (const auto& [group, drain] : drains_) {
+    at = std::min(at, drain.retry_at);
+    for (const auto& [id, cursor] : drain.cursors) at = std::min(at, cursor.query_at);
+  }
   return at;
 }
 

@@ -9,6 +9,19 @@ namespace {
 // Decided entries cost only disk space, and a flush covers all namespaces.
 constexpr Duration kLateFlushDelay = Seconds(1);
 
+// Absentees compare their copies with this node's logs (place_query.h). Eras are deleted in order, so none is kept for them if that
+// would hold up a later one, or the settlement of this node's debt.
+std::uint32_t FirstEraKeptForAbsentees(const Raft& raft) {
+  std::uint32_t first = raft.mode().era;
+  if (Contains(raft.late().Debtors(), raft.self())) return first;
+  for (std::uint32_t era = first; era-- > 0;) {
+    if (ModeOfEra(raft.mode(), era) == Mode::kStrong) continue;
+    if (!raft.late().IsOpen(era)) break;
+    first = era;
+  }
+  return first;
+}
+
 }  // namespace
 
 void LateLogs::Recover(const Recovered& recovered) {
@@ -68,11 +81,15 @@ void LateLogs::SetDecided(const LateLogId& id, const OriginPlace& place) {
   if (place.seq > late.decided.seq) late.decided = place;
 }
 
-void LateLogs::Release(ReplicaContext& context, const Raft& raft) {
+void LateLogs::TouchGroups(ReplicaContext& context) const {
+  for (const auto& [group, held] : groups_) context.groups.Touch(group);
+}
+
+void LateLogs::Release(ReplicaContext& context, const Raft& raft, bool may_keep_logs) {
   const auto held = groups_.find(raft.group());
   if (held == groups_.end()) return;
   bool needs_flush = false;
-  std::uint32_t first_kept = raft.mode().era;
+  std::uint32_t first_kept = may_keep_logs ? FirstEraKeptForAbsentees(raft) : raft.mode().era;
   for (const LateLogId& id : IdsOf(raft.group())) {
     LateLog& late = logs_.at(id);
     if (late.pending() > 0) first_kept = std::min(first_kept, id.era);

@@ -49,7 +49,9 @@ class LateLogs {
   void SetDecided(const LateLogId& id, const OriginPlace& place);
   void SetChecked(const LateLogId& id, bool is_checked) { logs_.at(id).is_checked = is_checked; }
   // Arranges for the group's decided entries to be deleted. Requires: its state is usable.
-  void Release(ReplicaContext& context, const Raft& raft);
+  // `may_keep_logs`: for absentees. Nothing repairs such logs, so a damaged or full log store must not keep them.
+  void Release(ReplicaContext& context, const Raft& raft, bool may_keep_logs);
+  void TouchGroups(ReplicaContext& context) const;
 
   void OnPersisted(GroupId group, PersistSeq upto);
   void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);

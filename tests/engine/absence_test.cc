@@ -129,6 +129,39 @@ TEST(Absence, OutsideTheCutItTakesASnapshotAndHasNotDiverged) {
   EXPECT_TRUE(outage.Has(kB, "late"));
 }
 
+TEST(Absence, AShortCopyIsSubmittedOnlyIfItIsOfAForgottenBranch) {
+  for (const bool is_restored : {false, true}) {
+    SCOPED_TRACE(is_restored);
+    Outage outage;
+    Cluster& cluster = outage.cluster;
+    outage.Put(kB, "common", kAllCopies);
+    const Cluster::Disk copy = cluster.CopyDisk(kB);
+    cluster.Cut(kB, kA);
+    outage.Put(kB, "old", kQuorumOfCopies);
+    cluster.Crash(kC);
+    if (is_restored) {
+      cluster.RestoreDisk(kB, copy);
+      cluster.Boot(kB);
+    }
+    cluster.Heal();
+    cluster.Run(Seconds(2));
+    for (int i = 0; i < 4; ++i) outage.Put(kB, "common");
+    outage.SwitchWithoutC();
+    cluster.Run(Seconds(3));
+    for (const NodeId node : {kA, kB}) {
+      cluster.Crash(node);
+      cluster.Boot(node);
+    }
+    cluster.Run(Seconds(3));
+    EXPECT_EQ(outage.Has(kA, "old"), !is_restored);
+    cluster.Boot(kC);
+    outage.HealAndSettle();
+    EXPECT_TRUE(outage.Has(kA, "old"));
+    EXPECT_EQ(outage.late().applied + outage.late().listed > 0, is_restored);
+    EXPECT_TRUE(outage.RunUntil([&] { return cluster.host(kA)->replica().late().logs().empty(); }));
+  }
+}
+
 TEST(Absence, AtTheCutItNeedsNoSnapshot) {
   Outage outage;
   outage.Put(kA, "k", kAllCopies);

@@ -8,6 +8,7 @@
 #include <numeric>
 #include <set>
 
+#include "engine/late/place_query.h"
 #include "tests/engine/replica_fixture.h"
 
 namespace quorate {
@@ -99,6 +100,13 @@ class DrainBed {
     ASSERT_NE(flush_, PortRequest());
     Step(MapFlushed{std::exchange(flush_, {}),
                     {{kGroup, Generation(1), Index(last_.value() - missed)}}});
+  }
+  // The peer replies to a query about the end of `kCopy`.
+  void ReplyWithPlace(std::uint32_t peer, bool can_tell) {
+    const OriginPlace last = logs_.at(kCopy).last();
+    RepairReply reply{PlaceQuery(kCopy, last.seq), RepairVerdict::kInState, Term(1)};
+    if (can_tell) reply.batch.before = last;
+    Serve(node_->From(peer, reply));
   }
   LateBacklog Pending() const { return node_->replica().late().Pending(kGroup); }
 
@@ -232,7 +240,36 @@ TEST(LateDrainStep, FollowsAnotherHolder) {
     bed.Hold(DrainBed::kCopy, StampsBetween(1, 7));
     bed.ApplyAll();
     EXPECT_EQ(bed.decided, ahead < 7 ? StampsBetween(ahead + 1, 7) : DrainStamps());
+    if (ahead > 7) bed.ReplyWithPlace(3, true);
     EXPECT_EQ(bed.Pending().entries, 0U);
+  }
+}
+
+TEST(LateDrainStep, KeepsAShortCopyUntilAMajorityCannotCompareIt) {
+  DrainBed bed;
+  bed.Decided(DrainBed::kCopy, {1, 2, 3});
+  bed.Hold(DrainBed::kCopy, {1, 2});
+  bed.Boot();
+  bed.Pass(Seconds(5));
+  bed.ReplyWithPlace(2, false);
+  EXPECT_EQ(bed.Pending().entries, 2U);
+  bed.Pass(bed.options.resend);
+  EXPECT_EQ(bed.Pending().entries, 0U);
+  EXPECT_TRUE(bed.proposed.empty());
+}
+
+TEST(LateDrainStep, KeepsLogsForAnAbsenteeUnlessTheDiskIsDamagedOrFull) {
+  for (const Input& trouble : {Input(LogDamaged{}), Input(DiskSpace{Space::kLow})}) {
+    DrainBed bed;
+    bed.state.eras.front().debtors = {NodeId(3)};
+    bed.Decided(DrainBed::kEnded, {1, 2});
+    bed.Hold(DrainBed::kEnded, {1, 2});
+    bed.Boot();
+    bed.Flush();
+    EXPECT_TRUE(bed.deletions.empty());
+    bed.Step(trouble);
+    bed.Flush();
+    EXPECT_EQ(bed.deletions.size(), 1U);
   }
 }
 
