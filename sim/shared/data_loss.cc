@@ -84,6 +84,36 @@ std::optional<std::string> FindLossInNewerBranch(const std::vector<DiskCopy>& co
   return std::nullopt;
 }
 
+// After a fork, an entry of the newer branch is no copy of the older one with the same number.
+std::optional<std::string> FindLossInOlderBranch(const std::vector<DiskCopy>& copies,
+                                                 const Eras& eras, GroupId group) {
+  for (const DiskCopy& copy : copies) {
+    for (const auto& log : copy.logs) {
+      const std::uint32_t era = log.first.first;
+      const OriginId origin = log.first.second;
+      const Branches* const branches = eras.BranchesOf({group, era});
+      if (branches == nullptr || !branches->forks().contains(origin)) continue;
+      const Branches::Fork& fork = branches->forks().at(origin);
+      if (fork.on_newer.contains(copy.node)) continue;
+      for (const std::uint64_t hole : log.second.holes) {
+        const auto has_copy = [&](const DiskCopy& other) {
+          if (other.state && other.state->era > era) return true;
+          if (fork.on_newer.contains(other.node)) return false;
+          if (other.state && other.state->era == era && !HasGivenUpBranch(other) &&
+              other.state->merged.Holds({origin, OriginSeq(hole)}))
+            return true;
+          const auto theirs = other.logs.find(log.first);
+          return theirs != other.logs.end() && theirs->second.start < hole &&
+                 hole <= theirs->second.last && !theirs->second.holes.contains(hole);
+        };
+        if (hole > fork.base.value() && std::ranges::none_of(copies, has_copy))
+          return absl::StrCat("entry ", hole, " of the old branch of origin ", origin.value());
+      }
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject) {
@@ -130,6 +160,7 @@ std::map<GroupId, std::string> DataLoss::Excuses() const {
 // Lifts one restriction of the product after the other.
 std::optional<ProductLimit> DataLoss::LimitOfLoss(const Disks& disks, GroupId group) const {
   const std::vector<DiskCopy> copies = CopiesOf(disks, group);
+  if (FindLossInOlderBranch(copies, invariants_.eras(), group)) return std::nullopt;
   CopyContext context = ContextOf(group);
   context.members.clear();
   if (!FindLoss(copies, context)) return kLimitMergedWrite;
@@ -298,6 +329,7 @@ std::map<GroupId, std::string> DataLoss::FindLosses() const {
     const std::vector<DiskCopy> copies = CopiesOf(disks, group);
     std::optional<std::string> lost = FindLoss(copies, ContextOf(group));
     if (!lost) lost = FindLossInNewerBranch(copies, invariants_.eras(), group);
+    if (!lost) lost = FindLossInOlderBranch(copies, invariants_.eras(), group);
     if (lost) losses[group] = *std::move(lost);
   }
   return losses;

@@ -105,5 +105,32 @@ TEST(Forks, AreRepairedWithAllChecksOn) {
   EXPECT_GT(adoptions_checked, 0U);
 }
 
+TEST(Forks, TheNewBranchIsNoCopyOfTheOldOne) {
+  const char* const text = R"({"format":1,"about":"Test.","time":{"horizon":"4s"},
+    "cluster":{"nodes":3,"options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
+    "workload":{"clients":1,"rate":"5/s","ops":{"get":1}},
+    "schedule":[
+      {"at":"600ms","do":"switch_mode","to":"eventual"},
+      {"at":"1s","do":"image","node":2},
+      {"at":"1200ms","do":"crash","node":3,"for":"400ms"},
+      {"at":"1300ms","do":"put","node":2,"key":"k","value":"old0"},
+      {"at":"1350ms","do":"put","node":2,"key":"k","value":"old1"},
+      {"at":"1400ms","do":"put","node":2,"key":"k","value":"old2"},
+      {"at":"1500ms","do":"crash","node":1,"for":"2s"},
+      {"at":"1500ms","do":"crash","node":2,"lose":"origins","for":"1ms"},
+      {"at":"2700ms","do":"put","node":2,"key":"k","value":"new0"},
+      {"at":"2750ms","do":"put","node":2,"key":"k","value":"new1"},
+      {"at":"2800ms","do":"put","node":2,"key":"k","value":"new2"},
+      {"at":"3s","do":"damage","node":1,"store":"log","salt":1,"for":"1s"}]})";
+  const Scenario scenario = ParseScenario(text, "test.json").value();
+  int lost = 0;
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    const RunResult result = RunOnce(scenario, Draw(scenario, seed), seed, {});
+    EXPECT_EQ(ViolationOf(result), "");
+    if (result.excuse.find("of the old branch") != std::string::npos) ++lost;
+  }
+  EXPECT_GT(lost, 0);
+}
+
 }  // namespace
 }  // namespace quorate::sim::world_damage_test
