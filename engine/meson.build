@@ -5,6 +5,7 @@ engine_batches = {
     'history/change_store.cc',
     'history/changes.cc',
     'history/evaluator.cc',
+    'history/index_cache.cc',
     'history/key_counts.cc',
     'history/leases.cc',
     'history/paged_read.cc',

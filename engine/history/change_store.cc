@@ -118,4 +118,15 @@ std::optional<ClosedSpan> SpanCursor::FirstAfter(std::int64_t revision) {
   return closed;
 }
 
+std::vector<std::int64_t> SpanStarts(const StagedTable& table, const Spans& spans) {
+  std::vector<std::int64_t> starts;
+  SpanCursor closed(table);
+  for (std::int64_t end = 0; const std::optional<ClosedSpan> one = closed.FirstAfter(end);) {
+    starts.push_back(one->span.first);
+    end = one->end;
+  }
+  starts.push_back(spans.open.first);
+  return starts;
+}
+
 }  // namespace quorate::history

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/history/merged_cursor.h"
 #include "engine/history/table.h"
@@ -64,5 +65,8 @@ class SpanCursor {
   const StagedTable& table_;
   TableCursor rows_;
 };
+
+// The first revisions of all spans, the oldest first.
+std::vector<std::int64_t> SpanStarts(const StagedTable& table, const Spans& spans);
 
 }  // namespace quorate::history

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/history/change_store.h"
+#include "engine/history/index_cache.h"
 #include "engine/history/view.h"
 
 namespace quorate::history {
@@ -29,6 +30,7 @@ class PageBuilder {
     bytes_ += change->bytes();
     page_.changes.push_back(std::move(change));
   }
+  void MarkFull() { seen_ = std::max(seen_, query_.limit.rows); }
   // Ends the page before the last position that it has reached, whose changes may be incomplete.
   void Interrupt() {
     page_.next = std::max(last_, query_.from);
@@ -45,31 +47,61 @@ class PageBuilder {
   std::int64_t last_ = 0;
 };
 
-Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
-                  const StagedTable& table, const State& state) {
-  Change change{stored.revision, stored.is_delete, {.key = std::string(stored.key)}};
-  const auto take = [&](std::string_view key, const RowView* row) {
-    if (row != nullptr) change.row = KeyValueOf(key, *row, state);
-    return true;
-  };
-  if (stored.is_delete) {
-    change.row.modified = stored.revision;
-  } else {
-    // A watch is usually up to date. Without spans, a read of the past does not try the current row first.
-    if (!state.spans.is_on()) view.ForEach({stored.key}, kCurrent, take);
-    if (change.row.modified != stored.revision) view.ForEach({stored.key}, stored.revision, take);
-    table.Expect(change.row.modified == stored.revision);
+// Finds the rows that the changes of one page have written and replaced.
+class ChangeLoader {
+ public:
+  // `cache` may be nullptr.
+  ChangeLoader(const StoredState& stored, const State& state, const ChangeQuery& query,
+               IndexCache* cache)
+      : state_(state) {
+    if (cache != nullptr && state.spans.is_on())
+      index_.emplace(*cache, stored.space, state.spans, query);
   }
-  if (interest != Interest::kRowAndPrevious) return change;
-  const std::string past = ReplacedRow(stored, table);
-  RowView row;
-  if (!past.empty() && table.Expect(DecodeRow(past, row)))
-    change.previous = KeyValueOf(stored.key, row, state);
-  return change;
-}
+
+  Change Load(const ChangeRow& stored, Interest interest, const View& view,
+              const StagedTable& table) {
+    Change change{stored.revision, stored.is_delete,
+                  stored.is_delete
+                      ? KeyValue{.key = std::string(stored.key), .modified = stored.revision}
+                      : WrittenBy(stored, view, table)};
+    if (interest != Interest::kRowAndPrevious) return change;
+    const std::string past = ReplacedRow(stored, table);
+    RowView row;
+    if (!past.empty() && table.Expect(DecodeRow(past, row)))
+      change.previous = KeyValueOf(stored.key, row, state_);
+    return change;
+  }
+  bool is_spent() const { return index_ && index_->is_spent(); }
+
+ private:
+  KeyValue WrittenBy(const ChangeRow& put, const View& view, const StagedTable& table) {
+    KeyValue written;
+    const auto take = [&](std::string_view key, const RowView* row) {
+      if (row != nullptr && RevisionsOf(*row, state_).modified == put.revision)
+        written = KeyValueOf(key, *row, state_);
+      return true;
+    };
+    const auto is_missing = [&] { return written.modified != put.revision && table.status().ok(); };
+    // The row is usually still current. With spans, the read of the past below tries that first by itself.
+    if (index_ ? !was_replaced_ : !state_.spans.is_on()) view.ForEach({put.key}, kCurrent, take);
+    if (index_ && is_missing()) {
+      const std::optional<std::string> replaced = index_->FindWrittenRow(put, table);
+      if (table.status().ok()) was_replaced_ = replaced.has_value();
+      if (RowView row; replaced && DecodeRow(*replaced, row)) take(put.key, &row);
+    }
+    if (is_missing()) view.ForEach({put.key}, put.revision, take);
+    table.Expect(!is_missing());
+    return written;
+  }
+
+  const State& state_;
+  std::optional<IndexCache::Reader> index_;
+  bool was_replaced_ = false;  // the row of the last put, so probably that of the next too
+};
 
 // Tries the next changes one by one, so that a single load reads what they all lack.
-void RequestAhead(const StoredState& stored, const State& state, const ChangeQuery& query) {
+void RequestAhead(const StoredState& stored, const State& state, const ChangeQuery& query,
+                  ChangeLoader& loader) {
   constexpr std::size_t kTriedChanges = 24;
   const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
   const StagedTable table(stored.map, stored.space);
@@ -84,39 +116,51 @@ void RequestAhead(const StoredState& stored, const State& state, const ChangeQue
     if (interest == Interest::kNone) continue;
     keys.emplace_back(change.key);
     if (lacks_rows) continue;
-    if (keys.size() > kTriedChanges) return;
+    if (keys.size() > kTriedChanges || loader.is_spent()) return;
     lacks_rows = !change.is_delete && !stored.map.Get(stored.space, Table::kRow, change.key).ok();
     const StagedTable attempt(stored.map, stored.space);
-    LoadChange(change, interest, View(rows, attempt, state.spans), attempt, state);
+    loader.Load(change, interest, View(rows, attempt, state.spans), attempt);
   }
   if (!lacks_rows) return;
   stored.map.Prefetch(stored.space, std::vector<std::string_view>(keys.begin(), keys.end()),
                       ReadNeed::kValue);
 }
 
-}  // namespace
-
-absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query) {
+absl::StatusOr<ChangePage> ReadChangePage(const StoredState& stored, const ChangeQuery& query,
+                                          IndexCache* cache) {
   const State state = stored.meta.history.value_or(State{});
   const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
   const StagedTable table(stored.map, stored.space);
   const View view(rows, table, state.spans);
+  ChangeLoader loader(stored, state, query, cache);
   PageBuilder page(query);
   ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
   for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row; has_row = cursor.Next()) {
     const ChangeRow& change = cursor.change();
     if (!table.status().ok() || !page.Reaches(change.revision)) break;
     if (const Interest interest = query.interest(change.key); interest != Interest::kNone)
-      page.Add(std::make_shared<const Change>(LoadChange(change, interest, view, table, state)));
+      page.Add(std::make_shared<const Change>(loader.Load(change, interest, view, table)));
+    if (loader.is_spent()) page.MarkFull();
   }
   if (absl::IsCancelled(table.status())) {
     page.Interrupt();
     ChangePage part = page.Take();
-    RequestAhead(stored, state, {part.next, query.to, query.limit, query.interest});
+    RequestAhead(stored, state, {part.next, query.to, query.limit, query.interest}, loader);
     return part;
   }
   if (!table.status().ok()) return table.status();
   return page.Take();
+}
+
+}  // namespace
+
+absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query) {
+  return ReadChangePage(stored, query, nullptr);
+}
+
+absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query,
+                                       IndexCache& cache) {
+  return ReadChangePage(stored, query, &cache);
 }
 
 absl::StatusOr<RowPage> ReadRows(const StoredState& stored, const KeyRange& keys,

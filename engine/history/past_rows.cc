@@ -105,14 +105,7 @@ std::optional<std::string> PastRows::FollowChanges(std::string_view key, std::in
 std::vector<std::string> PastRows::IndexesAfter(std::int64_t revision) const {
   if (!spans_.is_on()) return {std::string(kPastPrefix)};
   if (revision + 1 >= spans_.open.first) return {IndexPrefix(spans_.open.first)};
-  if (starts_.empty()) {
-    SpanCursor closed(table_);
-    for (std::int64_t end = 0; const std::optional<ClosedSpan> one = closed.FirstAfter(end);) {
-      starts_.push_back(one->span.first);
-      end = one->end;
-    }
-    starts_.push_back(spans_.open.first);
-  }
+  if (starts_.empty()) starts_ = SpanStarts(table_, spans_);
   std::vector<std::string> prefixes;
   if (revision + 1 < spans_.from) prefixes.emplace_back(kPastPrefix);
   auto start = std::ranges::upper_bound(starts_, revision + 1);

@@ -1,8 +1,10 @@
 // engine/service/catch_up_reader.h — reads old changes for watches without waiting for the disk on the event loop.
 //
 // Model: a page ends where it needs the disk, and what it lacks is loaded (row_loader.h). Until then all pages are empty.
+// Limits: all namespaces share one `history::IndexCache` of 32 MiB, which is emptied 30 s after its first use.
 #pragma once
 #include <cstdint>
+#include <memory>
 
 #include "engine/history/changes.h"
 #include "engine/row_loader.h"
@@ -11,6 +13,9 @@ namespace quorate::service {
 
 class CatchUpReader {
  public:
+  CatchUpReader();
+  ~CatchUpReader();
+
   // Before the reads of an event-loop iteration. `loader` may be nullptr. Returns whether a wait has ended.
   bool Resume(RowLoader* loader, MonoTime now, Duration timeout);
   // As `history::ReadChanges`, but the page may end at `query.from`.
@@ -22,11 +27,13 @@ class CatchUpReader {
   MonoTime NextWakeup() const { return is_waiting() ? timer_.hung_at() : kNever; }
 
  private:
+  struct Progress;
+
   RowLoader* loader_ = nullptr;
   LoadTimer timer_{Duration()};
   MonoTime now_;
   std::uint64_t load_ = RowLoader::kNoLoad;
-  int failed_tries_ = 0;  // since one has read a change
+  std::unique_ptr<Progress> progress_;
 };
 
 }  // namespace quorate::service

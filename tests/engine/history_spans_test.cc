@@ -1,11 +1,13 @@
 // A history in spans answers as plain copies of its keys do: with large values, both layouts, and trims inside a batch.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <vector>
 
 #include "engine/history/changes.h"
+#include "engine/history/index_cache.h"
 #include "engine/history/key_counts.h"
 #include "engine/history/request.h"
 #include "tests/engine/kv_testing.h"
@@ -20,6 +22,26 @@ Entry EntryOf(const Steps& steps) {
   batch.Add(HistoryOpOf(steps));
   return CommandEntry(CommandOf(std::move(batch)));
 }
+
+// Counts the reads of the spans' indexes.
+class CountingMap final : public FakeMap {
+ public:
+  explicit CountingMap(const FakeMap& rows) : FakeMap(rows) { gets = 0; }
+
+  absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
+                               std::optional<std::string_view> to, MapLimit limit) const override {
+    absl::StatusOr<MapPage> page = FakeMap::Scan(space, table, from, to, limit);
+    if (table != Table::kChangeIndex) return page;
+    if (++seeks == failing_seek) return failure;
+    index_rows += page->rows.size();
+    return page;
+  }
+
+  std::size_t failing_seek = 0;
+  absl::Status failure;
+  mutable std::size_t seeks = 0;
+  mutable std::size_t index_rows = 0;
+};
 
 class HistorySpans : public ::testing::Test {
  protected:
@@ -78,12 +100,15 @@ class HistorySpans : public ::testing::Test {
   }
 
   // Replaying them leads from one copy to the last.
-  void ExpectChangesAfter(std::int64_t at) {
+  void ExpectChangesAfter(std::int64_t at, IndexCache* cache = nullptr) {
     Keys keys = copies_.at(at);
     const auto all = [](std::string_view /*key*/) { return Interest::kRowAndPrevious; };
     for (std::int64_t from = at + 1; from <= revision();) {
+      const StoredState stored = bed_.machine.stored();
+      const ChangeQuery query{from, revision(), {7, 5'000}, all};
       const ChangePage page =
-          ReadChanges(bed_.machine.stored(), {from, revision(), {7, 5'000}, all}).value();
+          (cache == nullptr ? ReadChanges(stored, query) : ReadChanges(stored, query, *cache))
+              .value();
       for (const SharedChange& change : page.changes) {
         const auto before = keys.extract(change->row.key);
         ASSERT_EQ(change->previous.has_value(), !before.empty());
@@ -124,7 +149,9 @@ class HistorySpans : public ::testing::Test {
 
 TEST_F(HistorySpans, ReadsWatchesAndCountsMatchCopiesOfTheKeys) {
   Do(Configure{.max_revisions = 120, .max_bytes = 0});
+  IndexCache cache(1 << 20);  // mostly outdated
   for (int round = 0; round < 400; ++round) {
+    if (round % 10 == 0) cache.Clear();
     std::vector<Entry> batch;
     for (std::uint64_t writes = dice_.Roll(6); writes > 0; --writes) {
       batch.push_back(AnyWrite());
@@ -144,6 +171,7 @@ TEST_F(HistorySpans, ReadsWatchesAndCountsMatchCopiesOfTheKeys) {
     for (const std::int64_t at : {oldest, oldest + static_cast<std::int64_t>(dice_.Roll(kept))}) {
       ASSERT_NO_FATAL_FAILURE(ExpectReadsAt(at));
       ASSERT_NO_FATAL_FAILURE(ExpectChangesAfter(at));
+      ASSERT_NO_FATAL_FAILURE(ExpectChangesAfter(at, &cache));
     }
     if (round % 20 == 6) {
       ASSERT_NO_FATAL_FAILURE(ExpectASnapshotCarriesIt());
@@ -194,6 +222,87 @@ TEST_F(HistorySpans, ACompactionFreesTheIndexOfAnUnlimitedHistory) {
     ASSERT_LE(Stored(Table::kChangeIndex), 20U);
   }
   bed_.ExpectDigestFromScratch();
+}
+
+// Keys are created in rising, falling or random order, and deleted many spans later in random order.
+class CatchUpOverDeletedKeys : public HistorySpans,
+                               public ::testing::WithParamInterface<std::size_t> {
+ protected:
+  void SetUp() override {
+    bed_.map.remember = false;
+    Do(Configure{.max_revisions = 2 * kPods, .max_bytes = 0});
+    Do(StartSpans{1});
+    for (std::size_t i = 0; i < kPods; ++i) Do(Write{Pod(i * GetParam()), Pod(i * GetParam())});
+    for (std::size_t i = 0; i < kPods; ++i) Do(Erase{{Pod(i * 733)}});
+  }
+  static std::string Pod(std::size_t number) {
+    return "pods/" + std::to_string(10'000 + number % kPods);
+  }
+
+  absl::Status CatchUp(const CountingMap& map, IndexCache& cache) {
+    const auto all = [](std::string_view /*key*/) { return Interest::kRow; };
+    const StoredState stored{map, kTestSpace, bed_.machine.stored().meta};
+    for (std::int64_t from = 2; from <= revision();) {
+      const std::size_t rows_before = map.index_rows;
+      const auto page = ReadChanges(stored, {from, revision(), {kPageRows, 1 << 20}, all}, cache);
+      if (!page.ok()) return page.status();
+      for (const SharedChange& change : page->changes) {
+        EXPECT_EQ(change->position, from++);
+        EXPECT_EQ(change->row.value, change->is_delete ? "" : change->row.key);
+      }
+      if (page->next != from) return absl::InternalError("a change is missing");
+      max_page_index_rows_ = std::max(max_page_index_rows_, map.index_rows - rows_before);
+    }
+    return absl::OkStatus();
+  }
+
+  static constexpr std::size_t kPods = 2'000;
+  static constexpr std::size_t kPageRows = 200;
+  std::size_t max_page_index_rows_ = 0;
+};
+
+TEST_P(CatchUpOverDeletedKeys, ReadsEachIndexRowOnceAndOneChangeForEachPut) {
+  const CountingMap map(bed_.map);
+  IndexCache cache(1 << 20);
+  ASSERT_EQ(CatchUp(map, cache), absl::OkStatus());
+  EXPECT_LE(map.index_rows, 2 * kPods);
+  EXPECT_LT(map.seeks, kPods / 4);
+  EXPECT_LT(map.gets, kPods + kPods / 20);
+  EXPECT_LT(max_page_index_rows_, 10 * kPageRows);
+}
+
+TEST_P(CatchUpOverDeletedKeys, ContinuesWhenTheCacheIsFull) {
+  IndexCache cache(10'000);
+  EXPECT_EQ(CatchUp(CountingMap(bed_.map), cache), absl::OkStatus());
+  EXPECT_GE(cache.bytes(), 10'000U);
+  EXPECT_LT(cache.bytes(), 13'000U);
+}
+
+TEST_P(CatchUpOverDeletedKeys, ResumesAfterALoadAndReportsAReadError) {
+  for (const absl::Status& failure : {absl::CancelledError(""), absl::DataLossError("bad block")}) {
+    CountingMap map(bed_.map);
+    map.failing_seek = 30;
+    map.failure = failure;
+    IndexCache cache(1 << 20);
+    EXPECT_EQ(CatchUp(map, cache), absl::IsCancelled(failure) ? absl::OkStatus() : failure);
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Strides, CatchUpOverDeletedKeys, ::testing::Values(1U, 1'999U, 1'237U));
+
+// As after a restore, when a namespace has other changes under the same revisions.
+TEST_F(HistorySpans, TheCachedIndexOfAnotherHistoryChangesNoEvent) {
+  IndexCache cache(1 << 20);
+  for (int history = 0; history < 3; ++history) {
+    bed_.map = FakeMap();
+    bed_.Reopen();
+    copies_ = {{1, {}}};
+    Do(Configure{.max_revisions = 400, .max_bytes = 0});
+    Do(StartSpans{1});
+    for (int write = 0; write < 300; ++write) bed_.ApplyOne(AnyWrite());
+    ASSERT_NO_FATAL_FAILURE(ExpectChangesAfter(1, &cache));
+    ASSERT_GT(cache.bytes(), 0U);
+  }
 }
 
 }  // namespace
