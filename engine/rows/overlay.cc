@@ -60,8 +60,10 @@ absl::Status RowOverlay::ForEachStored(std::string_view from, std::string_view t
     const bool is_absent = row.tombstone() || IsOver(row.expiry_ms, date_ms_);
     return visit(stored.key, is_absent ? nullptr : &row) ? ScanStep::kGoOn : ScanStep::kStop;
   };
-  // Pages grow, for a long run of tombstones. Larger ones would read many rows in vain.
-  const std::size_t max_rows = std::clamp<std::size_t>(first_page.rows, 256, kScanPage.rows);
+  // Pages grow, for a long run of tombstones. Larger ones would read many rows in vain. A range gives up after 1,000
+  // tombstones, which three of these reach together with the smaller ones.
+  constexpr std::size_t kMaxGrownRows = 280;
+  const std::size_t max_rows = std::clamp(first_page.rows, kMaxGrownRows, kScanPage.rows);
   MapLimit page = first_page;
   const auto scan_page = [&](const std::string& start) {
     const MapLimit grown{std::min(4 * page.rows, max_rows),

@@ -12,7 +12,8 @@ constexpr std::size_t kMaxMissingRequests = 1024;
 // A reader that has reached the end of a page probably needs much more.
 constexpr KvLimit kFirstMissingPage{.rows = 32, .bytes = std::size_t{256} << 10};
 constexpr KvLimit kNextMissingPage{.rows = 4096, .bytes = std::size_t{2} << 20};
-constexpr std::size_t kPageGrowth = 8;
+constexpr std::size_t kMinNextPageRows = 256;
+constexpr std::size_t kPageGrowth = 4;
 constexpr Duration kQuickRead = Microseconds(500);
 constexpr std::uint32_t kQuickReadsInARow = 16;
 
@@ -130,14 +131,16 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
   while (from < *to) {
     const Page* const page = Covering(from);
     if (page == nullptr) break;
-    std::size_t bytes = 0;
-    for (auto row = FirstRowFrom(*page, from); row != page->rows.end(); ++row) {
-      if (std::string_view(row->key) >= *to) return found;
-      found.more = found.rows.size() == limit.rows || (bytes > 0 && bytes >= limit.bytes);
-      if (found.more) return found;
+    const auto first = FirstRowFrom(*page, from);
+    const auto end = FirstRowFrom(*page, *to);
+    auto row = first;
+    for (std::size_t bytes = 0; row != end; ++row) {
+      if (std::cmp_equal(row - first, limit.rows) || (bytes > 0 && bytes >= limit.bytes)) break;
       bytes += row->key.size() + row->value.size();
-      found.rows.push_back(*row);
     }
+    found.rows.assign(first, row);
+    found.more = row != end;
+    if (found.more) return found;
     from = page->to;
     found.more = !found.rows.empty() && from < *to;
     if (found.more) return found;
@@ -149,8 +152,8 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
   KvLimit wanted = kFirstMissingPage;
   const auto next = by_from_.lower_bound(from);
   if (next != by_from_.begin() && std::prev(next)->second->to == from) {
-    const std::size_t last_rows = std::max(std::prev(next)->second->rows.size(), wanted.rows);
-    wanted = {std::min(kPageGrowth * last_rows, kNextMissingPage.rows), kNextMissingPage.bytes};
+    const std::size_t rows = kPageGrowth * std::prev(next)->second->rows.size();
+    wanted = {std::clamp(rows, kMinNextPageRows, kNextMissingPage.rows), kNextMissingPage.bytes};
   }
   wanted = {std::max(wanted.rows, limit.rows), std::max(wanted.bytes, limit.bytes)};
   has_failed_ = true;

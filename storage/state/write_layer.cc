@@ -47,6 +47,10 @@ std::uint64_t SortKeyOf(std::string_view bytes) {
   return number;
 }
 
+bool IsPageFull(std::size_t rows, std::size_t bytes, KvLimit limit) {
+  return rows == limit.rows || (rows > 0 && bytes >= limit.bytes);
+}
+
 // Walks over what is visible through the layers, in key order.
 class LayerMerge {
  public:
@@ -60,15 +64,31 @@ class LayerMerge {
   // The caller needs only one more row.
   void ShrinkNextPage() { page_limit_.rows = 1; }
 
+  // Before `Next`: takes the first rows at once, as far as `limit` allows and no layer has changed them. Returns their bytes.
+  absl::StatusOr<std::size_t> TakeUnchanged(KvLimit limit, std::vector<KvRow>& rows) {
+    if (absl::Status filled = FillPage(); !filled.ok()) return filled;
+    const OptionalBytes changed = FirstKeyOfLayers();
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+    // `FillPage` has left out the dropped ranges.
+    for (const KvRow& row : page_.rows) {
+      if (IsPageFull(count, bytes, limit) || (changed && row.key >= *changed)) break;
+      ++count;
+      bytes += row.key.size() + row.value.size();
+    }
+    if (count == 0) return bytes;
+    rows = std::exchange(page_.rows, {});
+    page_.rows.assign(std::make_move_iterator(rows.begin() + static_cast<std::ptrdiff_t>(count)),
+                      std::make_move_iterator(rows.end()));
+    rows.resize(count);
+    return bytes;
+  }
+
   // The next row that is present; nullopt: there is none.
   absl::StatusOr<std::optional<KvRow>> Next() {
     for (;;) {
       if (absl::Status filled = FillPage(); !filled.ok()) return filled;
-      OptionalBytes key;
-      for (const WriteLayer::Cursor& cursor : cursors_) {
-        if (cursor.row() != nullptr && (!key || cursor.row()->key() < *key))
-          key = cursor.row()->key();
-      }
+      const OptionalBytes key = FirstKeyOfLayers();
       const bool is_on_disk = at_ < page_.rows.size() && (!key || page_.rows[at_].key <= *key);
       if (!key && !is_on_disk) return std::nullopt;
       if (!key || (is_on_disk && page_.rows[at_].key < *key)) {
@@ -83,6 +103,15 @@ class LayerMerge {
   }
 
  private:
+  OptionalBytes FirstKeyOfLayers() const {
+    OptionalBytes key;
+    for (const WriteLayer::Cursor& cursor : cursors_) {
+      if (cursor.row() != nullptr && (!key || cursor.row()->key() < *key))
+        key = cursor.row()->key();
+    }
+    return key;
+  }
+
   absl::Status FillPage() {
     while (at_ == page_.rows.size() && has_more_) {
       OptionalBytes end = to_;
@@ -349,9 +378,10 @@ absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& di
   if (to && *to <= from) return page;
   // The row after the page tells whether there are more. The sum may overflow.
   LayerMerge merge(layers, disk, from, to, {std::max(limit.rows, limit.rows + 1), limit.bytes});
-  for (std::size_t bytes = 0;;) {
-    const bool is_full =
-        page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes);
+  const absl::StatusOr<std::size_t> unchanged_bytes = merge.TakeUnchanged(limit, page.rows);
+  if (!unchanged_bytes.ok()) return unchanged_bytes.status();
+  for (std::size_t bytes = *unchanged_bytes;;) {
+    const bool is_full = IsPageFull(page.rows.size(), bytes, limit);
     if (is_full) merge.ShrinkNextPage();
     absl::StatusOr<std::optional<KvRow>> row = merge.Next();
     if (!row.ok()) return row.status();

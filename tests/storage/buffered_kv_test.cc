@@ -403,6 +403,26 @@ TEST_F(ColdCache, AScanThatPassesManyDeletedRowsNeedsFewLoads) {
   EXPECT_LT(loads, RowLoader::kMaxTries);
 }
 
+// As a range does that asks for one key, and meets a page of tombstones.
+TEST_F(ColdCache, AWalkOverAThousandRowsLoadsLittleMore) {
+  const std::string prefix = TablePrefix(kSpace, Table::kRow);
+  const auto walk = [&] {
+    std::string from = prefix;
+    for (int step = 0; step < 50; ++step) {
+      const absl::StatusOr<KvPage> page = kv_.Scan(from, AfterPrefix(prefix), {20, kMiB});
+      if (!page.ok()) return;
+      from = page->rows.back().key + '\0';
+    }
+  };
+  for (int loads = 1; !loader_.TryWithoutDisk(walk); ++loads) {
+    ASSERT_LT(loads, RowLoader::kMaxTries);
+    loader_.LoadMissing();
+    RunLoads();
+  }
+  EXPECT_GE(disk_.scanned_rows, 1'000U);
+  EXPECT_LT(disk_.scanned_rows, 1'400U);
+}
+
 TEST_F(ColdCache, WarmingSparesMostOverwritesARead) {
   for (std::uint64_t i = 0; i < kKeys; ++i) {
     ASSERT_TRUE(kv_.GetOrSummary(StoredKey(i * 7919 % kKeys))->bytes);
