@@ -23,8 +23,10 @@ import re
 import shutil
 import subprocess
 import sys
+import textwrap
 import threading
 import time
+import traceback
 import zlib
 
 from admin_api import metrics
@@ -204,8 +206,10 @@ def new_trial(port, size, name):
             cluster.down()
             if OPTIONS.keep:
                 shutil.copytree(directory, OPTIONS.keep / name, dirs_exist_ok=True)
+            frames = [f'{frame.name}:{frame.lineno}' for frame in traceback.extract_tb(error.__traceback__) if frame.filename == __file__]
+            cause = textwrap.fill(f'{error!r} in {" > ".join(frames)}', 130)
             lines = [f'    node {node}: {line[:400]}' for node in cluster.processes for line in cluster.log(node).splitlines()[-8:]]
-            raise AssertionError('\n'.join([repr(error), *lines])) from error
+            raise AssertionError('\n'.join([cause, *lines])) from error
 
 
 class Template:
@@ -420,6 +424,13 @@ def sweep(cases):
     def size_of(case):
         return 1 if case.scope == 'sole' else 3
 
+    def build(size):
+        try:
+            return size, Template(PORT + 40 * size, size)
+        except AssertionError as error:
+            print(f'FAIL: the template of size {size}: {error}', flush=True)
+            raise
+
     def run(case):
         template, port, begun = templates[size_of(case)], ports.get(), time.monotonic()
         try:
@@ -428,7 +439,7 @@ def sweep(cases):
             print(f'ok {case}: {time.monotonic() - begun:.0f} s, {len(trial.cluster.exits)} exits\n', end='', flush=True)
             return 0
         except AssertionError as error:
-            print(f'FAILED {case}: {error}\n', end='', flush=True)
+            print(f'FAIL: {case}: {error}\n', end='', flush=True)  # the gate's summary quotes from `FAIL: ` on
             return 1
         finally:
             ports.put(port)
@@ -437,7 +448,7 @@ def sweep(cases):
     for job in range(OPTIONS.jobs):
         ports.put(PORT + 40 * job)
     with concurrent.futures.ThreadPoolExecutor(OPTIONS.jobs) as pool:
-        templates = dict(pool.map(lambda size: (size, Template(PORT + 40 * size, size)), set(map(size_of, cases))))
+        templates = dict(pool.map(build, set(map(size_of, cases))))
         failures = sum(pool.map(run, cases))
     print(f'{len(cases) - failures} passed, {failures} failed')
     return failures
