@@ -185,7 +185,7 @@ class Trial:
     def trace(self):
         """Starts the nodes. Returns a function that takes the counts of node 1's calls, by (call, path)."""
         def take():
-            lines = file.read_text().splitlines()
+            lines = file.read_text().split('\n')[:-1]  # the node may be writing the last one
             file.write_text('')
             return collections.Counter(tuple(line.split(f' {self.cluster.data(1)}')) for line in lines)
 
@@ -244,6 +244,9 @@ class Template:
         cluster.down(subprocess.Popen.terminate)
         cluster.settings.update(snapshot_every=10_000, etcd_namespace='')  # no more flushes
         cluster.up()
+        # The node that stopped first may need a snapshot, which must neither contain the new rows nor flush them.
+        trial.wait(lambda: trial.is_ready() and not any(trial.missing(node, name) for node in cluster.ids for name in NAMESPACES),
+                   'all nodes have caught up')
         for name in NAMESPACES:
             for node in cluster.ids:
                 trial.wait(lambda: trial.write(1, name, [f'new{node}']) and not any(trial.missing(n, name) for n in cluster.ids),
