@@ -213,7 +213,7 @@ def new_trial(port, size, name):
 
 
 class Template:
-    """The data directories of killed nodes. The old rows are only in tables, and the new ones only in the logs."""
+    """The data directories of killed nodes. The old rows are only in tables, and the new ones in the logs."""
 
     def __init__(self, port, size):
         self.size = size
@@ -244,7 +244,7 @@ class Template:
         cluster.down(subprocess.Popen.terminate)
         cluster.settings.update(snapshot_every=10_000, etcd_namespace='')  # no more flushes
         cluster.up()
-        # The node that stopped first may need a snapshot, which must neither contain the new rows nor flush them.
+        # The node that stopped first may need a snapshot, and the new rows must reach it through its log.
         trial.wait(lambda: trial.is_ready() and not any(trial.missing(node, name) for node in cluster.ids for name in NAMESPACES),
                    'all nodes have caught up')
         for name in NAMESPACES:
