@@ -24,6 +24,7 @@ engine_batches = {
     'kv/reply.cc',
     'kv/session_table.cc',
     'kv/state_machine.cc',
+    'kv/tombstone_runs.cc',
     'kv/transfer.cc',
     'kv/txn.cc',
     'kv/txn_batch.cc',

@@ -556,6 +556,7 @@ void StateMachine::Flush(RowOverlay& rows, std::vector<MapChange>& changes, KvMe
 }
 
 absl::Status StateMachine::WriteAndFollow(std::span<const MapChange> changes, Mode mode) {
+  tombstone_runs_.OnWrite(changes);
   if (absl::Status written = map_->Write(space_, changes); !written.ok()) return written;
   for (const MapChange& change : changes) {
     const auto first = firsts_.find(change.table);
@@ -624,7 +625,7 @@ absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64
   const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
   absl::StatusOr<std::string> reply =
       is_batch ? AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows,
-                             meta_)
+                             meta_, &tombstone_runs_)
                : AnswerQuery(view, limits_, rows, meta_);
   if (!reply.ok()) return reply.status();
   return Payload(*std::move(reply));
@@ -632,7 +633,8 @@ absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64
 
 absl::StatusOr<TxnResult> StateMachine::Answer(const Txn& txn, std::uint64_t date_ms) const {
   const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
-  return AnswerTxn(txn, ContextOf({}, {}, limits_.txn_sizes(), limits_), rows, meta_);
+  return AnswerTxn(txn, ContextOf({}, {}, limits_.txn_sizes(), limits_), rows, meta_,
+                   &tombstone_runs_);
 }
 
 absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {

@@ -34,6 +34,7 @@
 #include "engine/kv/prepared_rows.h"
 #include "engine/kv/session_table.h"
 #include "engine/kv/state_check.h"
+#include "engine/kv/tombstone_runs.h"
 #include "engine/kv/txn.h"
 #include "engine/map_port.h"
 #include "engine/options.h"
@@ -194,6 +195,7 @@ class StateMachine {
   MergeCounts merge_counts_;
   std::optional<ConflictLog> conflict_log_;  // opened by the first conflict
   KeyClaims claims_;
+  mutable TombstoneRuns tombstone_runs_;
   // Of tables whose rows go in order: the first key that may be there. A map takes its time to forget what was removed before it.
   std::map<Table, std::string> firsts_;
 };

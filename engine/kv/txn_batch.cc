@@ -46,7 +46,10 @@ class OverlaySource final : public TxnSource {
 // Keeps only the last row: a query may look up many.
 class QuerySource final : public TxnSource {
  public:
-  QuerySource(const RowOverlay& rows, const KvMeta& meta) : rows_(rows), meta_(meta) {}
+  // `runs` may be nullptr. It gets the runs of more than `page_rows` tombstones.
+  QuerySource(const RowOverlay& rows, const KvMeta& meta, TombstoneRuns* runs,
+              std::size_t page_rows)
+      : rows_(rows), meta_(meta), runs_(runs), page_rows_(page_rows) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
     if (absl::Status loaded = rows_.Load(key, last_); !loaded.ok()) return loaded;
@@ -63,17 +66,36 @@ class QuerySource final : public TxnSource {
   absl::Status ForEach(std::string_view from, std::string_view to, std::size_t rows,
                        Visitor visit) override {
     const bool is_strong = meta_.mode.mode == Mode::kStrong;
-    return rows_.ForEachStored(from, to, {.rows = rows, .bytes = kScanPage.bytes},
-                               [&](std::string_view key, const RowView* row) {
-                                 if (row == nullptr) return is_strong || visit(key, {});
-                                 return visit(key, {row->value, row->version, row->expiry_ms});
-                               });
+    const bool uses_runs = runs_ != nullptr && !is_strong;
+    const std::string* const known_end = uses_runs ? runs_->EndOfRunAt(from) : nullptr;
+    const std::string_view start = known_end == nullptr ? from : std::string_view(*known_end);
+    std::string run_end(start);
+    std::size_t tombstones = 0;
+    bool is_in_run = uses_runs;
+    const auto take = [&](std::string_view key, const RowView& row, bool is_present) {
+      is_in_run = is_in_run && row.tombstone();
+      if (is_present) return visit(key, {row.value, row.version, row.expiry_ms});
+      if (!is_in_run) return is_strong || visit(key, {});
+      run_end = key;
+      ++tombstones;
+      return visit(key, {.ends_page = start != from && tombstones > kTombstonesAfterSkip});
+    };
+    absl::Status scanned =
+        rows_.ForEachStored(start, to, {.rows = rows, .bytes = kScanPage.bytes}, take);
+    if (scanned.ok() && uses_runs && (known_end != nullptr || tombstones > page_rows_))
+      runs_->Add(from, run_end);
+    return scanned;
   }
   std::uint64_t StoredKeys() const override { return meta_.size.rows; }
 
  private:
+  // A page that has skipped a run passes only what a consumer may have deleted since its last call.
+  static constexpr std::size_t kTombstonesAfterSkip = 24;
+
   const RowOverlay& rows_;
   const KvMeta& meta_;
+  TombstoneRuns* const runs_;
+  const std::size_t page_rows_;
   RowOverlay::Slot last_;
   RangeKeys keys_;
 };
@@ -287,10 +309,10 @@ absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Record
 }
 
 absl::Status AnswerNext(BatchRun& run, const TxnContext& context, const RowOverlay& rows,
-                        const KvMeta& meta) {
+                        const KvMeta& meta, TombstoneRuns* runs) {
   if (const auto* const request = run.TakeHistoryRequest())
     return SetHistoryEffect(history::AnswerRequest(*request, context, rows, meta), run.effect());
-  QuerySource source(rows, meta);
+  QuerySource source(rows, meta, runs, context.max_range_rows);
   return run.EvaluateNext(QueryLimitsOf(run.next(), context), source);
 }
 
@@ -318,11 +340,12 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
 }
 
 absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext& context,
-                                        const RowOverlay& rows, const KvMeta& meta) {
+                                        const RowOverlay& rows, const KvMeta& meta,
+                                        TombstoneRuns* runs) {
   BatchRun run(batch, rows, context.sizes);
   if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
-    if (absl::Status evaluated = AnswerNext(run, context, rows, meta); !evaluated.ok())
+    if (absl::Status evaluated = AnswerNext(run, context, rows, meta, runs); !evaluated.ok())
       return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);
@@ -331,11 +354,12 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
 }
 
 absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
-                                    const RowOverlay& rows, const KvMeta& meta) {
+                                    const RowOverlay& rows, const KvMeta& meta,
+                                    TombstoneRuns* runs) {
   const TxnBatch batch{context.clock, {txn}};
   BatchRun run(batch, rows, context.sizes);
   REQUIRE(!run.writes());
-  if (absl::Status evaluated = AnswerNext(run, context, rows, meta); !evaluated.ok())
+  if (absl::Status evaluated = AnswerNext(run, context, rows, meta, runs); !evaluated.ok())
     return evaluated;
   run.effect().result.revision = meta.revision;
   return std::move(run.effect().result);

@@ -11,6 +11,7 @@
 #include "engine/eventual/entry.h"
 #include "engine/kv/claims.h"
 #include "engine/kv/prepared_rows.h"
+#include "engine/kv/tombstone_runs.h"
 #include "engine/kv/txn_evaluator.h"
 #include "engine/rows/overlay.h"
 
@@ -26,12 +27,15 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
                                        KeyClaims& claims);
 
 // Each transaction has the whole `reply_space`, and the batch stops early at its `QueryBudget`. kMalformed if one writes.
+// Ranges of an eventual namespace use and extend `runs`, which must be those of the same state.
 absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext& context,
-                                        const RowOverlay& rows, const KvMeta& meta);
+                                        const RowOverlay& rows, const KvMeta& meta,
+                                        TombstoneRuns* runs = nullptr);
 
 // The same for one transaction. Requires: it does not write.
 absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
-                                    const RowOverlay& rows, const KvMeta& meta);
+                                    const RowOverlay& rows, const KvMeta& meta,
+                                    TombstoneRuns* runs = nullptr);
 
 struct BlindBatch {
   EventualWrites writes;  // the last of each key; they point into the batch, and into `values`

@@ -88,7 +88,7 @@ class TxnEvaluator {
     }
     failure_ =
         source_.ForEach(op.from, op.to, limit + 1, [&](std::string_view key, const TxnRow& row) {
-          if (!row.value && ++absent <= max_rows) return true;
+          if (!row.value && !row.ends_page && ++absent <= max_rows) return true;
           if (!row.value || is_full()) {
             result.value = Returned(key);
             return false;

@@ -27,6 +27,7 @@ struct TxnRow {
   std::optional<std::string_view> value = {};  // nullopt: absent
   Version version = {};
   std::uint64_t expiry_ms = 0;
+  bool ends_page = false;  // of an absent key in `ForEach`: the next page starts with it
 };
 
 // What a put or a delete needs to know of the row that it replaces.

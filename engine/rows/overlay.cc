@@ -58,7 +58,7 @@ absl::Status RowOverlay::ForEachStored(std::string_view from, std::string_view t
     RowView row;
     if (!DecodeRow(stored.value, row)) return absl::DataLossError("a stored row is malformed");
     const bool is_absent = row.tombstone() || IsOver(row.expiry_ms, date_ms_);
-    return visit(stored.key, is_absent ? nullptr : &row) ? ScanStep::kGoOn : ScanStep::kStop;
+    return visit(stored.key, row, !is_absent) ? ScanStep::kGoOn : ScanStep::kStop;
   };
   // Pages grow, for a long run of tombstones. Larger ones would read many rows in vain. A range gives up after 1,000
   // tombstones, which three of these reach together with the smaller ones.
@@ -77,9 +77,9 @@ absl::Status RowOverlay::ForEachStored(std::string_view from, std::string_view t
 absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view from,
                                                                 std::string_view to) const {
   std::optional<std::string> first;
-  const auto visit = [&](std::string_view key, const RowView* row) {
-    const Slot* const slot = row == nullptr ? nullptr : index_.Find(key);
-    if (row != nullptr && (slot == nullptr || slot->present())) first = key;
+  const auto visit = [&](std::string_view key, const RowView& /*row*/, bool is_present) {
+    const Slot* const slot = is_present ? index_.Find(key) : nullptr;
+    if (is_present && (slot == nullptr || slot->present())) first = key;
     return !first;
   };
   // The first row is usually present.

@@ -135,9 +135,10 @@ class RowOverlay {
   // The first present key with from <= key < to; `to` empty: no upper bound.
   absl::StatusOr<std::optional<std::string>> FirstKey(std::string_view from,
                                                       std::string_view to) const;
-  // Visits the map's rows in that range until `visit` returns false; `row` is nullptr for a deleted or expired one.
+  // Visits the map's rows in that range until `visit` returns false; a deleted or expired one is not present.
   // `first_page`: how much it probably takes. The overlay's own changes are not seen.
-  using Visitor = absl::FunctionRef<bool(std::string_view key, const RowView* row)>;
+  using Visitor =
+      absl::FunctionRef<bool(std::string_view key, const RowView& row, bool is_present)>;
   absl::Status ForEachStored(std::string_view from, std::string_view to, MapLimit first_page,
                              Visitor visit) const;
   // The row as the map has it, without keeping it.

@@ -29,6 +29,7 @@ engine_tests = [
   'kv_model_test',
   'kv_session_test',
   'kv_state_machine_test',
+  'kv_tombstone_runs_test',
   'kv_transfer_test',
   'kv_translate_test',
   'kv_txn_test',

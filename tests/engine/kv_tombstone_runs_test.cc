@@ -1,0 +1,125 @@
+// Ranges of an eventual namespace skip the tombstones that they have passed before, and never a row.
+#include <gtest/gtest.h>
+
+#include <random>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "tests/engine/kv_testing.h"
+
+namespace quorate::kv_tombstone_runs_test {
+namespace {
+
+class CountingMap : public FakeMap {
+ public:
+  absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
+                               std::optional<std::string_view> to, MapLimit limit) const override {
+    absl::StatusOr<MapPage> page = FakeMap::Scan(space, table, from, to, limit);
+    if (page.ok()) scanned_rows += page->rows.size();
+    return page;
+  }
+  mutable std::size_t scanned_rows = 0;
+};
+
+struct Queue {
+  explicit Queue(std::size_t page_rows) {
+    KvLimits limits;
+    limits.max_range_rows = page_rows;
+    map.remember = false;
+    machine = StateMachine::Open(map, kTestSpace, limits, {.mode = Mode::kEventual}).value();
+  }
+  void Write(const Command& command) {
+    const OriginSeq seq = Next(machine.merged().Of(OriginId(1)));
+    const OriginEntry entry{
+        Stamp(seq.value()),
+        machine.Prepare({0, seq.value(), 1}, EncodeCommand(command)).value().writes};
+    ASSERT_TRUE(machine.Merge(0, OriginId(1), seq, {&entry, 1}).ok());
+  }
+  OpResult Page(std::string_view from, std::string_view to = "", std::uint64_t date_ms = 0) const {
+    const Txn txn{.compares = {}, .then = {RangeOp{from, to, 1}}, .otherwise = {}};
+    return machine.Answer(txn, date_ms).value().results.at(0);
+  }
+  // The first key, over as many pages as it takes; empty: there is none.
+  std::string Head(std::string_view from, std::string_view to = "",
+                   std::uint64_t date_ms = 0) const {
+    OpResult page = Page(from, to, date_ms);
+    while (page.rows.empty() && page.value) page = Page(*page.value, to, date_ms);
+    return page.rows.empty() ? "" : page.rows[0].key;
+  }
+
+  CountingMap map;
+  StateMachine machine;
+};
+
+std::string Job(std::size_t number) { return absl::StrCat("q:", 100'000 + number); }
+
+TEST(TombstoneRunsTest, AConsumerPassesEachTombstoneOnce) {
+  Queue queue(1000);
+  for (std::size_t i = 0; i < 5000; ++i) queue.Write(Delete{Job(i)});
+  for (std::size_t i = 5000; i < 5100; ++i) queue.Write(Put{Job(i), "v"});
+  EXPECT_EQ(queue.Page("q:").value, Job(1000));
+  queue.map.scanned_rows = 0;
+  EXPECT_GT(queue.Page("q:").value, Job(1000));
+  EXPECT_LT(queue.map.scanned_rows, 50U);
+  EXPECT_EQ(queue.Head("q:"), Job(5000));
+  for (std::size_t i = 5000; i < 5100; ++i) {
+    queue.map.scanned_rows = 0;
+    ASSERT_EQ(queue.Page("q:").rows.at(0).key, Job(i));
+    EXPECT_LE(queue.map.scanned_rows, 10U);
+    queue.Write(Delete{Job(i)});
+  }
+}
+
+TEST(TombstoneRunsTest, AnExpiredRowIsNotSkippedAtAnEarlierDate) {
+  Queue queue(2);
+  for (std::size_t i = 0; i < 20; ++i) queue.Write(Delete{Job(i)});
+  Put put{Job(10), "v"};
+  put.expiry_ms = 500;
+  queue.Write(put);
+  EXPECT_EQ(queue.Head("q:", "", 600), "");
+  EXPECT_EQ(queue.Head("q:", "", 400), Job(10));
+}
+
+TEST(TombstoneRunsTest, RandomWritesAndRangesAgreeWithASet) {
+  for (unsigned seed = 1; seed <= 6; ++seed) {
+    std::mt19937 dice(seed);
+    // Some keys are longer than the bounds of a run may be.
+    const auto random_key = [&dice] {
+      std::string key = Job(dice() % 200);
+      if (dice() % 4 == 0)
+        absl::StrAppend(&key, std::string(TombstoneRuns::kMaxKeyBytes, 'x'), dice() % 2);
+      return key;
+    };
+    Queue queue(seed * seed);
+    std::set<std::string> present;
+    for (int step = 0; step < 2000; ++step) {
+      const std::string key = random_key();
+      if (dice() % (std::size_t{8} * seed) == 0) {
+        queue.Write(Put{key, "v"});
+        present.insert(key);
+      } else {
+        queue.Write(Delete{key});
+        present.erase(key);
+      }
+      const std::string from = random_key();
+      const std::string to = random_key();
+      const auto first = present.lower_bound(from);
+      ASSERT_EQ(queue.Head(from, to), first != present.end() && *first < to ? *first : "")
+          << seed << " " << step;
+    }
+  }
+}
+
+TEST(TombstoneRunsTest, TheLeastRecentlyUsedRunIsDropped) {
+  TombstoneRuns runs;
+  for (std::size_t i = 0; i <= TombstoneRuns::kMaxRuns; ++i) {
+    runs.Add(Job(2 * i), Job(2 * i + 1));
+    runs.Add(Job(0), Job(1));
+  }
+  EXPECT_NE(runs.EndOfRunAt(Job(0)), nullptr);
+  EXPECT_EQ(runs.EndOfRunAt(Job(2)), nullptr);
+  EXPECT_NE(runs.EndOfRunAt(Job(4)), nullptr);
+}
+
+}  // namespace
+}  // namespace quorate::kv_tombstone_runs_test
