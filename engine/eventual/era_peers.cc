@@ -633,7 +633,8 @@ void Era::Notify(EraContext& context, Peer& peer) {
   have.members = goes_by_;
   have.refresh_floor = RefreshFloor();
   have.adoptions = adoptions_;
-  if (context.sends_tips && context.now >= peer.tips_at) {
+  // A switch compares rows, and must not take two branches of equal length for a diverged state.
+  if (context.sends_tips && (context.now >= peer.tips_at || (have.still && fence_ != Index()))) {
     // A peer that has not reported may not be in this era yet, and needs tips in the first report that it takes.
     if (peer.has_reported && peer.tips_at != kTipsInEveryReport)
       peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
