@@ -214,6 +214,8 @@ void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& bef
     merge_sizes_[origin] = batch.size();
     EmitMerge(context, origin, Next(before.seq), batch);
   }
+  // After a gap only the number is known, and a peer needs the digest.
+  if (before.seq > OriginSeq() && before.stamp == Stamp()) return;
   for (Peer& peer : peers_) {
     if (!peer.up) continue;
     const auto pull = peer.pulls.find(origin);

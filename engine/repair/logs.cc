@@ -131,6 +131,13 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
       era.OnLogRead(in, log.origin, tip, {*anchor.entry});
     });
   }
+  // No peer may have this branch. A merge needs only the entry.
+  const OriginSeq merged = OriginLogOf(log).merged();
+  if (!slot.era.based() || !ForksOf(log).Has(log.origin) || anchor.place.seq != Next(merged))
+    return;
+  eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
+    era.OnLogRead(in, log.origin, {merged, Stamp(), Digest()}, {*anchor.entry});
+  });
 }
 
 void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {

@@ -277,6 +277,27 @@ void RestoreNodeCBesideB(ForkedCluster& cluster) {
   nodes.Run(Seconds(2));
 }
 
+TEST(Fork, TheOnlyHolderOfABranchMergesTheEntryAfterADamagedOne) {
+  ForkedCluster cluster;
+  Cluster& nodes = cluster.nodes;
+  cluster.Write(kC, "common");
+  nodes.Run(Seconds(1));
+  const Cluster::Disk copy = nodes.CopyDisk(kC);
+  nodes.Crash(kB);
+  for (const char* value : {"1", "2"}) cluster.Write(kC, "overwritten", value);
+  nodes.Run(Seconds(1));
+  const FakeMap flushed = nodes.map(kA);
+  cluster.Write(kC, "unflushed");
+  nodes.RestoreDisk(kA, {nodes.log(kA), flushed});
+  nodes.RestoreDisk(kC, copy);
+  for (const NodeId node : {kB, kC}) nodes.Boot(node);
+  nodes.Run(Seconds(2));
+  cluster.WriteMany(kC, "new", 5);
+  for (const std::uint64_t entry : {2U, 3U}) nodes.log(kA).Damage(kEventual, entry, OriginId(3));
+  nodes.Boot(kA);
+  cluster.ExpectHealed();
+}
+
 // The adopted branch ends at entry 4.
 TEST(Fork, APeerThatMissedTheRepairYieldsWhereverItsLogIsDamaged) {
   for (const auto& [first, last] :
