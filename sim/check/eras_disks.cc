@@ -33,6 +33,7 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
     if (found == recovered.groups.end()) continue;
     VersionVector held;
     VersionVector skipped;
+    VersionVector starts;
     Branches& branches = each.second.branches;
     for (const auto& fork : branches.forks())
       branches.Follow(id, {fork.first, {}}, {}, each.second.logs);
@@ -40,12 +41,14 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
       if (origin.era != era.era) continue;
       held.Raise(origin.origin, origin.last.seq);
       branches.Follow(id, {origin.origin, origin.last.seq}, origin.last.chain, each.second.logs);
+      starts.Raise(origin.origin, origin.dropped.seq);
       if (origin.skipped) skipped.Raise(origin.origin, origin.dropped.seq);
     }
     // What was written last may be lost, be it that entries were skipped, or that a state stands for them.
-    std::erase_if(node.skipped[era],
-                  [&](const auto& one) { return skipped.Of(one.first) == OriginSeq(); });
-    for (auto& one : node.skipped[era]) one.second.lacked = true;
+    std::erase_if(node.skipped[era], [&](const auto& one) {
+      return skipped.Of(one.first) == OriginSeq() && starts.Of(one.first) != one.second.to;
+    });
+    for (auto& one : node.skipped[era]) one.second.lacked = skipped.Of(one.first) != OriginSeq();
     const VersionVector& promised = node.promised[era];
     verdicts_.Expect(Check::kVectorStays, held.Covers(promised), [&] {
       return absl::StrCat(Where(id, era), "recovers ", Render(held),
@@ -123,8 +126,10 @@ void Eras::OnDropPrefix(NodeId id, PersistSeq seq, const DropOriginPrefix& prefi
   const OriginAt last{prefix.origin, prefix.upto.seq};
   Node& node = nodes_[id];
   const Group& group = groups_.at(era);
+  // A later snapshot repeats the start of a log that has skipped or adopted entries, and so drops none.
   if (const auto skipped = node.skipped[era].find(prefix.origin);
-      skipped != node.skipped[era].end() && skipped->second.lacked) {
+      skipped != node.skipped[era].end() &&
+      (skipped->second.lacked || skipped->second.to == last.seq)) {
     skipped->second.lacked = false;  // its map is another one from this write on
     return;
   }
@@ -233,9 +238,14 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
            "a majority of its voters");
   }
   const auto is_late = [&](const Acked& acked) {
-    return !acked.needs_quorum && std::ranges::any_of(absent, [&](NodeId node) {
-      return HoldsOrLost(node, era, acked.dot);
-    });
+    // A restore can take a quorum write from the only participant that had it.
+    const auto has_forgotten = [&](NodeId node) {
+      const std::map<EraId, VersionVector>& forgotten = nodes_[node].forgotten;
+      return forgotten.contains(era) && forgotten.at(era).Holds(acked.dot);
+    };
+    if (acked.needs_quorum && std::ranges::none_of(members, has_forgotten)) return false;
+    return std::ranges::any_of(absent,
+                               [&](NodeId node) { return HoldsOrLost(node, era, acked.dot); });
   };
   for (const Acked& acked : group.acked)
     expect(Check::kFate,

@@ -97,8 +97,15 @@ bool LateWriteCheck::WasCreated(EraId era, OriginAt dot, const OriginEntry& entr
 void LateWriteCheck::CheckGap(GroupId id, const LateModel::Event& event) {
   const EraId era{id, event.era};
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
-    if (owed.dot.origin != event.dot.origin || owed.dot.seq > event.dot.seq || VerdictOf(era, owed))
-      continue;
+    if (VerdictOf(era, owed)) continue;
+    bool is_skipped = owed.dot.origin == event.dot.origin && owed.dot.seq <= event.dot.seq;
+    // After a fork repair, the holder has only the republished copy.
+    const Branches* const branches = eras_.BranchesOf(era);
+    if (branches != nullptr && branches->IsAfterFork(owed.dot)) {
+      for (OriginSeq seq(1); seq <= event.dot.seq; seq = Next(seq))
+        is_skipped |= eras_.WasCreated(era, {event.dot.origin, seq}, owed.entry);
+    }
+    if (!is_skipped) continue;
     const auto is_excused = [this](NodeId node) { return IsGone(node) || damaged_.contains(node); };
     // Otherwise it stays owed, and a holder has to submit it.
     if (std::ranges::all_of(owed.holders, is_excused))
