@@ -67,7 +67,12 @@ void HealthMonitor::OnInput(const Input& input, MonoTime now) {
 
 void HealthMonitor::OnStepped(const Replica& replica) {
   if (has_link_changed_) return catch_up_.TouchAll(replica);
-  for (const GroupId group : replica.touched()) catch_up_.Touch(group);
+  for (const GroupId group : replica.touched()) {
+    catch_up_.Touch(group);
+    // A request later in this turn must not be told that a discarded state serves.
+    const Raft* const raft = replica.group(group);
+    if (raft != nullptr && raft->needs_state()) catch_up_.Update(replica, now_);
+  }
 }
 
 void HealthMonitor::Update(const Replica& replica) {
