@@ -317,6 +317,16 @@ TEST_F(Repair, ABadBlockCostsOneNamespaceOfOneNodeItsState) {
   EXPECT_EQ(cluster_.map(kA).Spaces()->size(), 2u);
 }
 
+TEST_F(Repair, ReadinessShowsADiscardedStateBeforeTheTurnEnds) {
+  Write(kA, "k");
+  Host& host = *cluster_.host(kA);
+  const MapSpace space = host.machine(kDefaultNamespace)->space();
+  host.Handle(cluster_.now(), StateDamaged{space.group, space.generation});
+  while (host.HasWork()) host.RunWork(cluster_.now());
+  EXPECT_STREQ(host.health().WhyNotReady(host.replica(), space.group, cluster_.now().mono),
+               "needs a snapshot");
+}
+
 TEST_F(Repair, AnyReaderOfTheHostsMapStartsTheRepair) {
   Write(kB, "k");
   DamageState(kB, kDefaultNamespace);
