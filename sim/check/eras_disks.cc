@@ -320,6 +320,10 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
       });
       Make(append.era, group, resolved, entry);
       if (log.back().is_copy) {
+        // Like the entries of a snapshot, copies pass the fence of a node that awaits a state. STEP-7 forbids it for other nodes.
+        VersionVector copied;
+        copied.Raise(dot.origin, dot.seq);
+        fences_.OnStateSent(era.group, era.era, copied);
         const VersionVector held = group.branches.Resolve(id, written);
         verdicts_.Expect(Check::kCopyIsFaithful,
                          group.branches.IsCopy(era.era, entry, held, group.logs), [&] {

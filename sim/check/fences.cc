@@ -43,6 +43,8 @@ void Fences::OnSaid(NodeId node, GroupId number, std::uint32_t of, const EraHave
   Word& word = era.words[node];
   if (said.fence > word.fence) word = {said.fence, said.have, std::nullopt};
   if (word.fence == Index()) return;
+  // The cut cannot have a branch that the node has given up since. FORK-1 checks its writes.
+  if (said.fence == word.fence && said.adoptions > 0) word.held.Meet(said.have);
   if (said.still && said.fence == word.fence) word.still = said.have;
   const auto attempt = era.attempts.find(word.fence);
   if (attempt == era.attempts.end() || Contains(attempt->second.absent, node)) return;

@@ -127,6 +127,12 @@ void ForkRules::CheckForkedLogsAreKept(const GroupStep& step) const {
     kForkRule(step, drop.era != era.era() || step.installs_state() || !is_forked(drop.origin),
               "compacts the forked log of origin ", drop.origin);
   });
+  step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
+    if (append.era == era.era() && append.origin == era.own() &&
+        step.InputAs<OriginRead>() != nullptr)
+      kForkRule(step, !era.is_fenced() || step.before.needs_state || step.before.has_incoming,
+                "republishes behind a fence although it awaits no state");
+  });
   step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
     kForkRule(step, !report.still && report.fence == Index(),
               "reports its rows or its fence although it knows of a fork");
