@@ -367,7 +367,12 @@ bool Era::HasTipsUpTo(NodeId node, const VersionVector& state) const {
   return peer == peers_.end() || std::ranges::all_of(state.origins(), [&](const OriginAt& at) {
            const auto tip = peer->tips.find(at.origin);
            const OriginSeq shown = tip == peer->tips.end() ? OriginSeq() : tip->second.last.seq;
-           return shown >= std::min(at.seq, have_.Of(at.origin));
+           if (shown < std::min(at.seq, have_.Of(at.origin))) return false;
+           // The peer's log may end where this node's is not cached. It then fetches the next entry, or finds the fork.
+           const auto log = logs_.find(at.origin);
+           return log == logs_.end() || shown <= log->second.dropped().seq ||
+                  shown > log->second.last().seq || shown < peer->have.Of(at.origin) ||
+                  log->second.PlaceAt(shown).has_value();
          });
 }
 

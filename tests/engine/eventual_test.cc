@@ -447,7 +447,7 @@ TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
   EXPECT_TRUE(accepts(last));
 }
 
-TEST(EraAlone, AnOlderTipDoesNotShowTheBranchOfAState) {
+TEST(EraAlone, AnOlderOrUncachedTipDoesNotShowTheBranchOfAState) {
   const OriginId origin(1);
   const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
   const RecoveredOrigin log{.origin = origin, .dropped = {}, .last = last, .merged = last.seq};
@@ -456,10 +456,11 @@ TEST(EraAlone, AnOlderTipDoesNotShowTheBranchOfAState) {
   VersionVector state;
   state.Raise(origin, OriginSeq(6));
   EXPECT_FALSE(lone.era.HasTipsUpTo(kB, state));
-  for (const std::uint64_t seq : {5U, 6U}) {
-    const EraHave report{.have = {}, .tips = {{origin, {OriginSeq(seq), Stamp(seq), Digest{2}}}}};
+  for (const std::uint64_t seq : {5U, 6U, 10U}) {
+    const OriginPlace tip = seq == 10 ? last : OriginPlace{OriginSeq(seq), Stamp(seq), Digest{2}};
+    const EraHave report{.have = {}, .tips = {{origin, tip}}};
     lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-    EXPECT_EQ(lone.era.HasTipsUpTo(kB, state), seq == 6);
+    EXPECT_EQ(lone.era.HasTipsUpTo(kB, state), seq == 10);
   }
 }
 
