@@ -242,10 +242,20 @@ bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
     job_->last_common = job_->last_common.value_or(Stamp());
     job_->next = logs.BoundsOf(job_->log)->last + 1;
   }
-  if (slot == nullptr || !read.batch) return true;  // the timer reads it again
+  if (slot == nullptr) return true;
+  // The first entry after a gap is read without the place before it. Only the comparison needs that, and the peer may know it.
+  LogBatch after_gap;
+  if (const std::optional<GapAnchor>& anchor = read.anchor;
+      anchor && anchor->entry && anchor->place.seq.value() == job_->next) {
+    if (job_->peers) after_gap.before = job_->peers->batch.before;
+    if (job_->last_common || anchor->Confirms(after_gap.before))
+      after_gap.origin_entries = {*anchor->entry};
+  }
+  if (!read.batch && after_gap.origin_entries.empty()) return true;  // the timer reads it again
+  const LogBatch& own = read.batch ? *read.batch : after_gap;
   if (!job_->last_common) {
-    Compare(logs, *slot, *read.batch);
-  } else if (!Republish(logs, *slot, *read.batch)) {
+    Compare(logs, *slot, own);
+  } else if (!Republish(logs, *slot, own)) {
     return true;
   }
   if (job_) Continue(logs, *slot);

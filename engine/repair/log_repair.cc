@@ -299,9 +299,12 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   OriginPlace peer_start;                     // the latest one that this node can compact to
   bool is_lacked = hole.hopeless_rounds > 0;  // each such round clears the replies
   bool has_forked = false;
+  std::uint64_t other_branch_start = 0;
   for (const auto& [member, reply] : hole.replies) {
     const bool is_other_branch = pass.gap && logs.ForksOf(log).Has(member, log.origin);
     has_forked = has_forked || is_other_branch;
+    if (is_other_branch)
+      other_branch_start = std::max(other_branch_start, reply.batch.before.seq.value());
     is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent || is_other_branch;
     if (reply.verdict != RepairVerdict::kInState || is_other_branch) continue;
     in_peer_state = std::max(in_peer_state, reply.in_state);
@@ -312,6 +315,12 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   if (pass.gap && (is_lacked || in_peer_state < number) && RecoverFromRows(logs, log, pass)) return;
   if (pass.gap && have_all_replied && YieldsAtGap(logs, log, pass.next, *pass.gap, in_peer_state))
     return;
+  // The other branch may still have the end of the gap. If that fits, the next pass finds the rest to be common.
+  if (pass.gap && number <= other_branch_start && other_branch_start <= in_own_state &&
+      other_branch_start < pass.gap->anchor().last_unreadable()) {
+    pass.repeats = true;
+    return ContinueAt(pass, other_branch_start + 1);
+  }
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
   const bool is_own = logs.IsOwnOrigin(log) ||
                       (pass.gap && logs.ForksOf(log).Has(log.origin) && logs.IsMaker(log.origin));
@@ -406,10 +415,10 @@ bool LogRepair::SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass
   bool is_common = false;
   for (const auto& [member, reply] : pass.hole->replies) {
     const OriginPlace& start = reply.batch.before;
-    if (!logs.ForksOf(log).Has(member, log.origin) ||
-        (end != start && (end.seq >= start.seq || end.stamp >= start.stamp)))
-      continue;
-    logs.ForksOf(log).SetCommon(member, log.origin, end.seq);
+    const bool is_compacted = end == start || (end.seq < start.seq && end.stamp < start.stamp) ||
+                              pass.gap->anchor().Confirms(start);
+    if (!logs.ForksOf(log).Has(member, log.origin) || !is_compacted) continue;
+    logs.ForksOf(log).SetCommon(member, log.origin, std::min(end.seq, start.seq));
     is_common = true;
   }
   if (!is_common) return false;

@@ -195,6 +195,32 @@ TEST(Fork, ADamagedEntryOfEitherBranchIsNotReplacedByTheOther) {
   }
 }
 
+// The peers have compacted entries 1 to 4, and the rows cannot replace overwritten entries.
+TEST(Fork, TheRestoredNodeSkipsAGapThatReachesThePeersLogs) {
+  for (const auto& [common, last_damaged] : {std::pair(4U, 4U), {6U, 4U}, {6U, 5U}, {6U, 6U}}) {
+    SCOPED_TRACE(::testing::Message() << common << " " << last_damaged);
+    ForkedCluster cluster(Compacting());
+    Cluster& nodes = cluster.nodes;
+    nodes.Cut(kB, kC);  // node C cannot compact without its reports
+    for (unsigned entry = 1; entry <= common; ++entry) {
+      cluster.Write(kC, "overwritten", std::to_string(entry));
+      if (entry != 4) continue;
+      nodes.Run(Seconds(12));
+      nodes.Crash(kB);
+    }
+    const Cluster::Disk copy = nodes.CopyDisk(kC);
+    cluster.WriteMany(kC, "forgotten", 2);
+    cluster.BootAlone(kC, copy);
+    cluster.WriteMany(kC, "alone", 2);
+    nodes.RestoreDisk(kC, {nodes.log(kC), nodes.map(kC)});
+    for (std::uint64_t entry = 1; entry <= last_damaged; ++entry)
+      nodes.log(kC).Damage(kEventual, entry, OriginId(3));
+    nodes.Heal();
+    for (const NodeId node : {kB, kC}) nodes.Boot(node);
+    cluster.ExpectHealed();
+  }
+}
+
 TEST(Fork, ALeavingMemberHandsOverItsBranch) {
   for (const bool has_lost_state : {false, true}) {
     ForkedCluster cluster;
