@@ -212,11 +212,21 @@ TEST(Fork, TheRestoredNodeSkipsAGapThatReachesThePeersLogs) {
     cluster.WriteMany(kC, "forgotten", 2);
     cluster.BootAlone(kC, copy);
     cluster.WriteMany(kC, "alone", 2);
-    nodes.RestoreDisk(kC, {nodes.log(kC), nodes.map(kC)});
+    for (const NodeId node : {kA, kC}) {
+      ASSERT_EQ(
+          cluster.ReplicaOf(node).era(kEventual)->logs().at(OriginId(3)).dropped().seq.value(),
+          node == kA ? 4U : 0U);
+    }
     for (std::uint64_t entry = 1; entry <= last_damaged; ++entry)
       nodes.log(kC).Damage(kEventual, entry, OriginId(3));
     nodes.Heal();
-    for (const NodeId node : {kB, kC}) nodes.Boot(node);
+    // Otherwise it compacts past the gap before it knows of the fork.
+    cluster.RunLosing(Seconds(3), [](const Cluster::Packet& packet) {
+      return std::holds_alternative<RepairReply>(packet.message.message);
+    });
+    nodes.Run(Seconds(10));
+    EXPECT_EQ(cluster.Read(kA, "alone1"), "v");
+    nodes.Boot(kB);
     cluster.ExpectHealed();
   }
 }
