@@ -3,6 +3,7 @@
 
 usage: tiers_test.py BUILD_DIRECTORY
 """
+import collections
 import pathlib
 import re
 import subprocess
@@ -15,13 +16,14 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tools' / 'lib'))
 import meson_tests  # noqa: E402
 
-# Prints the packages and suites of each part, and runs nothing.
+# Prints the packages, builds and suites of each part, and runs nothing.
 DRY_RUN = '''
 for need in promtool django kubernetes slurm; do eval "need_$need() { :; }"; done
 need_packages() { echo packages "$@"; }
 run_suites() { echo suites "$@"; }
 with_sanitizers() { "$@"; }
-step() { shift; case $1 in test_* | run_suites) "$@" ;; esac; }
+side_by_side() { "$1"; "$2"; }
+step() { shift; case $1 in test_* | run_suites) "$@" ;; build_suites | build_targets | build_quietly) echo "$@" ;; esac; }
 run_parts() { for part in "$@"; do echo part "$part"; "part_$(echo "$part" | tr - _)"; done; }
 '''
 ALL_TIERS = ('--full gate', '--full', '--soak')
@@ -32,14 +34,25 @@ def shell(script):
     return subprocess.run(['sh', '-euc', prelude + script], cwd=ROOT, text=True, capture_output=True, check=True).stdout
 
 
+def dry_run(*tiers):
+    return shell(DRY_RUN + '\n'.join(f'run_tier {tier}' for tier in tiers))
+
+
 def planned(kind, *tiers):
-    return re.findall(f'^{kind} (.*)', shell(DRY_RUN + '\n'.join(f'run_tier {tier}' for tier in tiers)), re.MULTILINE)
+    return re.findall(f'^{kind} (.*)', dry_run(*tiers), re.MULTILINE)
+
+
+def selected_by(line):
+    return meson_tests.select(BUILD, re.findall(r'--suite (\S+)', line), re.findall(r'--no-suite (\S+)', line))
+
+
+def targets_of(tests):
+    return {target for test in tests for target in test.targets}
 
 
 def runs(directory, *tiers):
     """The tests that these tiers run in that build directory, with repetitions."""
-    return [test for line in planned(f'suites {directory}', *tiers)
-            for test in meson_tests.select(BUILD, re.findall(r'--suite (\S+)', line), re.findall(r'--no-suite (\S+)', line))]
+    return [test for line in planned(f'suites {directory}', *tiers) for test in selected_by(line)]
 
 
 def tests_of(*suites):
@@ -51,12 +64,24 @@ class TiersTest(unittest.TestCase):
         self.assertGreater(len(tests_of()), 200)
         self.assertCountEqual(runs('build', *ALL_TIERS) + runs('build-package', '--full'), tests_of())
 
+    def test_each_part_builds_what_its_tests_need_before_it_runs_them(self):
+        for line in dry_run(*ALL_TIERS).splitlines():
+            kind, name, *targets = line.split()
+            if kind == 'part':
+                part, built = name, collections.defaultdict(set)
+            elif kind == 'suites':
+                self.assertEqual(targets_of(selected_by(line)) - built[name], set(), f'{part}: {line}')
+            elif kind == 'build_suites':
+                built[name] |= targets_of(selected_by(line))
+            elif kind in ('build_targets', 'build_quietly'):
+                built[name] |= set(targets) or targets_of(tests_of())
+
     def test_the_sanitizers_miss_no_test(self):
         self.assertCountEqual(runs('build-asan', *ALL_TIERS), tests_of('unit', 'step', 'golden', 'fuzz', 'node'))
         self.assertCountEqual(runs('build-tsan', '--soak'), tests_of('node'))
 
     def test_the_default_command_needs_neither_the_tests_of_the_simulator_nor_large_packages(self):
-        targets = {target for test in runs('build', '--full core') for target in test.targets}
+        targets = targets_of(runs('build', '--full core'))
         self.assertEqual([target for target in targets if target.startswith(('tests/sim/', 'tests/cases/', 'tests/fuzz/'))], [])
         sets = ' '.join(planned('packages', '--full core')).split()
         self.assertNotRegex(shell('echo ' + ' '.join(f'$packages_{name}' for name in sets)), 'clang|npm|etcd')

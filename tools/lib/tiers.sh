@@ -198,7 +198,7 @@ part_ci() {
   need_packages build test clients format lint sanitizers models
   step 'format' check_format
   step 'scripts' check_scripts
-  step 'build: programs' build_suites build --suite node
+  step 'build: programs' build_suites build --suite node --suite node-case
   side_by_side real_node_tests background_compilers
   step 'tests: simulator, tools and fuzzing' test_plain build --suite sim --suite tools --suite fuzz --no-suite long
   step 'simulation: nightly, seeds of this commit' simulate nightly 200
