@@ -32,6 +32,21 @@ void NoteCommitted(Shared& shared, const Apply& apply) {
   TraceLeases(shared.trace, apply.group, before, history());
 }
 
+// A rebuilt state contains at least entry 1, even if every state was lost before it applied that entry. Any later entry
+// that a rebuild replays has been applied before.
+void NoteFirstReplay(Shared& shared, const Replica& replica, const RebuildStep& step) {
+  const auto* const replay = std::get_if<rebuild::Replay>(&step.operation);
+  const Raft* const raft = replica.group(step.group);
+  if (replay == nullptr || replay->entries.empty() || raft == nullptr ||
+      raft->commit() == Index() || shared.committed.last(step.group) != Index())
+    return;
+  Apply first;
+  first.group = step.group;
+  first.first = Index(1);
+  first.entries.push_back(replay->entries.front());
+  NoteCommitted(shared, first);
+}
+
 // Collect and Strip entries are applied alone.
 void NoteCleanup(Shared& shared, const Apply& apply) {
   const ReferenceModel* const model = shared.serial.model(apply.group);
@@ -243,6 +258,8 @@ void StepObserver::ReportEffects() {
       ReportLateEntries(shared_, apply->group, before);
       NoteCleanup(shared_, *apply);
     }
+    if (const auto* const step = std::get_if<RebuildStep>(&effect))
+      NoteFirstReplay(shared_, replica(), *step);
     if (shared_.program_monitor != nullptr) shared_.program_monitor->OnEffect(replica(), effect);
     if (const Persist* persist = std::get_if<Persist>(&effect)) {
       for (const LogRecord& record : persist->records) ReportRecord(record);
