@@ -187,8 +187,7 @@ void WatchStreams::CheckHasLeader(Stream& stream, MonoTime now) {
   const MonoTime since = std::max(stream.leaderless_since.value_or(now), raft->leader_changed_at());
   stream.leaderless_since = since;
   if (!stream.may_have_message)
-    WatchCheck::OnDrainedWithoutLeader(ContextOf(stream), now - since,
-                                       shared_.config.cluster.options);
+    WatchCheck::OnDrainedWithoutLeader(ContextOf(stream), now - since, host_->replica().options());
 }
 
 void WatchStreams::NoteReadTime(Stream& stream, MonoTime now) const {
