@@ -161,6 +161,18 @@ const char* MemberStateName(MemberState state) {
   return state == MemberState::kJoining ? "comes" : "goes";
 }
 
+// A namespace that replays its log may show an earlier mode. A repair does not count, since it may need a quorum.
+std::optional<Error> ListLoadingError(const NodeContext& node) {
+  if (auto loading = CatalogueLoadingError(node)) return loading;
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    const std::optional<GroupStatus> status = node.view.StatusOf(group);
+    if (status && status->is_loading && !status->is_being_repaired)
+      return Error(ErrorCode::kLoading,
+                   absl::StrCat("this node is still loading namespace ", name, "; retry shortly"));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 // ---- namespaces ----------------------------------------------------------------------------------------
@@ -189,7 +201,12 @@ void Drop(Call& call, Arguments arguments) {
     Run(call, api::ChangeCatalogue(DropNamespace{*group}), WriteNamespaceId);
 }
 
-void ListNamespaces(Call& call, Arguments /*arguments*/) {
+void ListNamespaces(Call& call, Arguments arguments) {
+  if (!arguments.empty()) {
+    if (arguments.size() > 1 || !Is(arguments[0], "LOADED"))
+      return call.Fail(GenericError("syntax error: NS.LIST [LOADED]"));
+    if (const auto loading = ListLoadingError(call.node())) return call.Fail(*loading);
+  }
   const std::vector<api::Namespace> all = api::ListNamespaces(call.node());
   ValueWriter& out = call.reply();
   out.Array(all.size());

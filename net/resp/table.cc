@@ -243,7 +243,10 @@ constexpr CommandInfo kCommands[] = {
      "Empties the late list and returns the number of its records. Fails if the list has grown "
      "since NS.LATE returned this late_listed. CHECK changes nothing.",
      RunShared<text::ClearLateWrites>},
-    {"ns.list", 1, kRead, kNoKeys, "", "Lists the namespaces with their IDs and modes.",
+    {"ns.list", -1, kRead, kNoKeys, "[LOADED]",
+     "Lists the namespaces with their IDs and modes. While a restarted node replays its logs, the "
+     "list may be incomplete or show earlier modes; with LOADED, the reply is then a LOADING "
+     "error.",
      RunShared<text::ListNamespaces>},
     {"ns.mode", -3, kAdmin, kNoKeys,
      "name strong|eventual [CHECK] [EPOCH n] [WITHOUT node,…] [FORCE]",

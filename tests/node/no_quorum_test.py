@@ -7,6 +7,7 @@ import contextlib
 import json
 import pathlib
 import queue
+import signal
 import socket
 import subprocess
 import sys
@@ -85,6 +86,17 @@ class NoQuorumTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return {one['name']: one['keys'] for one in json.loads(done.stdout)['namespaces']}, 'no quorum' in done.stderr
 
+    def restart_paused(self):
+        """Node 1 pauses briefly once it listens, so that the next request arrives before its replay."""
+        cluster = self.cluster
+        cluster.kill()
+        with open(cluster.directory / 'node1.log', 'ab') as log:
+            process = cluster.processes[1] = subprocess.Popen([NODE, 'run', *cluster.arguments(1)], cwd=cluster.directory, stderr=log)
+        while not cluster.answers(1):
+            time.sleep(0.001)
+        process.send_signal(signal.SIGSTOP)
+        threading.Timer(0.3, process.send_signal, [signal.SIGCONT]).start()
+
     def test_a_lone_node_passes_its_probe_and_is_backed_up(self):
         self.create()
         self.assertEqual(self.back_up('--eventual'), ({'carts': 1}, False))
@@ -99,6 +111,29 @@ class NoQuorumTest(unittest.TestCase):
         wait_until(lambda: get(self.cluster, 1, '/readyz/eventual').status == 200, 'node 1 is ready for eventual clients')
         self.assertEqual(get(self.cluster, 1, '/readyz/eventual?verbose').text, '[+] disk\n[+] catalogue\n[+] namespace carts\n')
         self.assertFalse(is_ready(self.cluster, 1))
+
+    def test_a_backup_waits_for_the_replay_of_a_restarted_node(self):
+        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), PORT, size=1))
+        self.cluster.create(NODE)
+        client = self.connect(1, None)
+        client.retry('NS.CREATE', 'carts', 'eventual')
+        client.retry('SET', 'key', 1)
+        # Each of these commands adds an entry, so that both logs take many iterations to replay.
+        for _ in range(600):
+            client('NS.CREATE', 'default', 'strong')
+        for _ in range(2000):
+            client('SET', 'key', 1)
+        client.retry('NS.CREATE', 'last', 'eventual')
+        client.switch('default', 'eventual')
+        wait_until(lambda: all(one[-1] == b'eventual' for one in client.retry('NS.LIST')), 'all namespaces are eventual')
+        client.retry('SET', 'key', 2)
+        complete = client.retry('NS.LIST')
+        self.assertRegex(client('NS.LIST', 'ALL'), '^ERR syntax error')
+
+        self.restart_paused()
+        self.assertEqual(self.connect(1, None).retry('NS.LIST', 'LOADED'), complete)
+        self.restart_paused()
+        self.assertEqual(self.back_up('--eventual')[0], {'default': 1, 'carts': 0, 'last': 0})
 
     def test_a_put_with_a_ttl_and_a_delete_wait_for_replicas(self):
         self.create()

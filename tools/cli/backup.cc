@@ -70,10 +70,18 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScop
   return true;
 }
 
+// Waits until a restarted node has replayed its logs. Releases up to 0.4.0 lack the option.
+RespReply ListOnceLoaded(RetryingClient& client) {
+  RespReply list = client.Try({"NS.LIST", "LOADED"});
+  if (IsError(list, "ERR wrong number of arguments")) return client.Ask({"NS.LIST"});
+  if (list.is_error()) throw Failure(kRefused, list.text);
+  return list;
+}
+
 // From the node's own catalogue, which needs no quorum.
 std::vector<std::string> ListEventualNamespaces(RetryingClient& client) {
   std::vector<std::string> names;
-  const RespReply list = client.Ask({"NS.LIST"});
+  const RespReply list = ListOnceLoaded(client);
   for (const RespReply& space : list.parts) {
     if (FieldOf(space, "mode").text == "eventual") names.push_back(FieldOf(space, "name").text);
   }
@@ -126,11 +134,11 @@ std::vector<std::string> ListNamespaces(RetryingClient& client) {
   // its reply waits until that catalogue is current. A cluster whose disks are full cannot log it, and is still backed up.
   // A user without a grant on `default` gets the list as it is.
   const RespReply barrier = client.Try({"NS.CREATE", "default", "strong"});
-  if (barrier.is_error() && !IsError(barrier, "ERR it is there already") &&
-      !IsError(barrier, "NOSPACE") && !IsError(barrier, "NOPERM"))
+  const bool is_current = !barrier.is_error() || IsError(barrier, "ERR it is there already");
+  if (!is_current && !IsError(barrier, "NOSPACE") && !IsError(barrier, "NOPERM"))
     throw Failure(kRefused, barrier.text);
   std::vector<std::string> names;
-  const RespReply list = client.Ask({"NS.LIST"});
+  const RespReply list = is_current ? client.Ask({"NS.LIST"}) : ListOnceLoaded(client);
   names.reserve(list.parts.size());
   for (const RespReply& space : list.parts) names.push_back(FieldOf(space, "name").text);
   return names;
