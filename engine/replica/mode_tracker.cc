@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
 
+// As `IncomingSnapshot::adopted`: lower than any count, so the snapshot is never installed.
+constexpr std::ptrdiff_t kOfAnotherBranch = -1;
+
 // A snapshot does not name its branch, so its sender's tips stand in for that (ADR 20).
 Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incoming& incoming) {
   if (incoming.from == context.self()) return Era::Goes::kYes;  // the rebuild has checked it
@@ -24,6 +27,11 @@ Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incomi
   const std::ptrdiff_t adopted = slot.era.CountAdoptedBy(incoming.from);
   if (!slot.incoming || slot.incoming->generation != incoming.generation)
     slot.incoming = {.generation = incoming.generation, .adopted = accepts ? adopted : 0};
+  // Tips and forks are forgotten after a reconnect or a silence, but the snapshot stays the same.
+  const bool has_forked = std::ranges::any_of(
+      slot.era.forks().table(), [&](const auto& one) { return one.first.first == incoming.from; });
+  if (adopted > slot.incoming->adopted || (has_forked && !accepts))
+    slot.incoming->adopted = kOfAnotherBranch;
   MonoTime& held_since = slot.incoming->held_since;
   const bool lacks_tips = step.version >= kClusterVersion4 &&
                           !slot.era.HasTipsUpTo(incoming.from, incoming.name.merged);

@@ -440,6 +440,41 @@ TEST(Fork, TheOnlyNodeWithTheOldBranchLagsBehindTheCompactedRaftLog) {
   cluster.ExpectHealed();
 }
 
+TEST(Fork, ASnapshotOfTheOtherBranchStaysRefusedAfterAReconnect) {
+  Options options = Cluster::TestOptions();
+  options.snapshot_every = 1;
+  options.log_keep = 0;
+  ForkedCluster cluster(options);
+  Cluster& nodes = cluster.nodes;
+  RestoreNodeCBesideB(cluster);
+  nodes.Crash(kA);
+  cluster.WriteMany(kC, "new", 2);
+  for (int i = 0; i < 10; ++i) {  // each leader logs an entry
+    nodes.Feed(kB, TransferLeadership{kEventual, i % 2 == 0 ? kB : kC});
+    nodes.Run(Milliseconds(300));
+  }
+  nodes.Heal();
+  nodes.Boot(kA);
+  cluster.RunLosing(Milliseconds(500), [](const Cluster::Packet& packet) {
+    return std::holds_alternative<RepairReply>(packet.message.message);
+  });
+  ASSERT_TRUE(nodes.raft(kA, kEventual).incoming());
+  const NodeId sender = nodes.raft(kA, kEventual).incoming()->from;
+  const Era& era = *cluster.ReplicaOf(kA).era(kEventual);
+  for (int i = 0; i < 200 && era.CountAdoptedBy(sender) == 0; ++i) {
+    cluster.RunLosing(Milliseconds(10), [](const Cluster::Packet& packet) {
+      return packet.to == kA && std::holds_alternative<SnapshotChunk>(packet.message.message);
+    });
+  }
+  ASSERT_EQ(era.CountAdoptedBy(sender), 1);
+  nodes.Isolate(kA);
+  nodes.Link(kA, sender);
+  nodes.Run(Seconds(4));
+  EXPECT_EQ(cluster.Read(kA, "forgotten0"), "v");
+  nodes.Heal();
+  cluster.ExpectHealed();
+}
+
 TEST(Fork, APeerGivesUpANewBranchWhoseClockWasBehind) {
   ForkedCluster cluster;
   const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
