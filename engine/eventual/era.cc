@@ -218,6 +218,10 @@ void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& bef
   if (before.seq > OriginSeq() && before.stamp == Stamp()) return;
   for (Peer& peer : peers_) {
     if (!peer.up) continue;
+    // The peer would report the fork too, but the log may be compacted past it before these entries arrive.
+    const auto tip = peer.tips.find(origin);
+    if (tip != peer.tips.end() && tip->second.last.seq == before.seq && tip->second.last != before)
+      OnFork(context, peer, origin);
     const auto pull = peer.pulls.find(origin);
     const bool pulled = pull != peer.pulls.end() && pull->second == before.seq;
     const bool pushed = origin == own_ && peer.sent == before.seq;

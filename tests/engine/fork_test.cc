@@ -399,6 +399,18 @@ TEST(Fork, PeersRepairItWhileTheRestoredNodeIsAway) {
   cluster.ExpectHealed();
 }
 
+TEST(Fork, TheRestoredNodeFindsItInItsUncachedLogEvenIfItsEntriesAreLost) {
+  ForkedCluster cluster(Compacting());
+  cluster.ForkNodeC(2, 8);
+  cluster.nodes.Heal();
+  cluster.RunLosing(Seconds(5), [](const Cluster::Packet& packet) {
+    const auto* const gossip = std::get_if<EraGossip>(&packet.message.message);
+    return gossip != nullptr && std::holds_alternative<EraEntries>(gossip->message);
+  });
+  EXPECT_TRUE(cluster.HasAlarm(kC));
+  cluster.ExpectHealed();
+}
+
 TEST(Fork, TheRepairTurnsToAnotherPeerIfOneFallsSilent) {
   ForkedCluster cluster;
   cluster.ForkNodeC(8, 2);
