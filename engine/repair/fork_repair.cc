@@ -32,6 +32,17 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
   return Payload(EncodeWrites(writes));
 }
 
+// Whether an interrupted repair has republished this node's whole branch. Entries are republished in order, and a node issues no
+// timestamp twice. Those just past `peers_last` prove nothing, because earlier entries may have been moved there.
+bool IsBranchRepublished(const Logs& logs, const Era& era, OriginId origin, Stamp peers_last) {
+  const OriginPlace& end = era.logs().at(origin).last();
+  return end.stamp.value() > peers_last.value() + end.seq.value() &&
+         std::ranges::any_of(era.logs(), [&](const auto& one) {
+           return one.first > origin && logs.IsMaker(one.first) &&
+                  one.second.last().stamp == end.stamp;
+         });
+}
+
 bool IsLostOrSilent(const Logs& logs, NodeId node) {
   const StepContext& step = logs.step();
   const MonoTime since = step.now.mono - ForkLasts(step.options.era);
@@ -238,7 +249,9 @@ bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
   reading_ = PortRequest();
   EraSlot* const slot = SlotOfJob(logs);
   // The restored node has republished this branch before it gave it up, and has no copy to repair it with.
-  if (slot != nullptr && !read.batch && !job_->is_own_branch) {
+  if (slot != nullptr && !read.batch &&
+      (!job_->is_own_branch ||
+       IsBranchRepublished(logs, slot->era, job_->log.origin, job_->peers_last.stamp))) {
     job_->last_common = job_->last_common.value_or(Stamp());
     job_->next = logs.BoundsOf(job_->log)->last + 1;
   }

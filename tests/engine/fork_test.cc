@@ -231,6 +231,36 @@ TEST(Fork, TheRestoredNodeSkipsAGapThatReachesThePeersLogs) {
   }
 }
 
+TEST(Fork, AnUnreadableBranchIsGivenUpOnlyIfAllOfItWasRepublished) {
+  for (const std::uint64_t republished : {3U, 6U}) {
+    SCOPED_TRACE(republished);
+    ForkedCluster cluster(Compacting());
+    Cluster& nodes = cluster.nodes;
+    cluster.ForkNodeC(8, 0);
+    for (int i = 0; i < 6; ++i) cluster.Write(kC, "overwritten", std::to_string(i));
+    nodes.Heal();
+    const Era& era = *cluster.ReplicaOf(kC).era(kEventual);
+    const auto count = [&era] { return era.have().Of(OriginId(4)).value(); };
+    for (int step = 0; step < 100'000 && count() < republished; ++step) {
+      bool has_moved = nodes.Deliver(0);
+      for (const NodeId node : {kA, kB, kC}) has_moved |= nodes.Sync(node) || nodes.Work(node);
+      if (!has_moved) nodes.Pass(Milliseconds(10));
+    }
+    ASSERT_EQ(count(), republished);
+    ASSERT_FALSE(era.IsAdopted(OriginId(3)));
+    nodes.Crash(kC, nodes.log(kC).unsynced());
+    for (std::uint64_t entry = 4; entry <= 9; ++entry)
+      nodes.log(kC).Damage(kEventual, entry, OriginId(3));
+    nodes.Boot(kC);
+    if (republished == 6) {
+      cluster.ExpectHealed();
+    } else {
+      nodes.Run(Seconds(15));
+      EXPECT_EQ(cluster.ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
+    }
+  }
+}
+
 TEST(Fork, ALeavingMemberHandsOverItsBranch) {
   for (const bool has_lost_state : {false, true}) {
     ForkedCluster cluster;
