@@ -32,6 +32,14 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
   return Payload(EncodeWrites(writes));
 }
 
+// A maker that is only silent has not republished its branch yet, and may still supply the entries.
+bool AwaitsMaker(const Logs& logs, const EraSlot& slot, OriginId origin) {
+  const Catalogue& catalogue = logs.context().catalogue;
+  const auto maker = catalogue.origins().find(origin);
+  return !slot.era.BranchAdoptedByPeer(origin) && maker != catalogue.origins().end() &&
+         Contains(slot.members, maker->second.node) && !catalogue.IsLost(maker->second.node);
+}
+
 // Whether an interrupted repair has republished this node's whole branch. Entries are republished in order, and a node issues no
 // timestamp twice. Those just past `peers_last` prove nothing, because earlier entries may have been moved there.
 bool IsBranchRepublished(const Logs& logs, const Era& era, OriginId origin, Stamp peers_last) {
@@ -250,8 +258,9 @@ bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
   EraSlot* const slot = SlotOfJob(logs);
   // The restored node has republished this branch before it gave it up, and has no copy to repair it with.
   if (slot != nullptr && !read.batch &&
-      (!job_->is_own_branch ||
-       IsBranchRepublished(logs, slot->era, job_->log.origin, job_->peers_last.stamp))) {
+      (job_->is_own_branch
+           ? IsBranchRepublished(logs, slot->era, job_->log.origin, job_->peers_last.stamp)
+           : !AwaitsMaker(logs, *slot, job_->log.origin))) {
     job_->last_common = job_->last_common.value_or(Stamp());
     job_->next = logs.BoundsOf(job_->log)->last + 1;
   }
@@ -264,7 +273,13 @@ bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
     if (job_->last_common || anchor->Confirms(after_gap.before))
       after_gap.origin_entries = {*anchor->entry};
   }
-  if (!read.batch && after_gap.origin_entries.empty()) return true;  // the timer reads it again
+  if (!read.batch && after_gap.origin_entries.empty()) {
+    // Clients need not wait for the maker. But starting over after republishing would use up an origin each time.
+    if (!job_->is_own_branch && !job_->last_republished &&
+        AwaitsMaker(logs, *slot, job_->log.origin))
+      EndJob(logs);
+    return true;  // the timer reads it again
+  }
   const LogBatch& own = read.batch ? *read.batch : after_gap;
   if (!job_->last_common) {
     Compare(logs, *slot, own);

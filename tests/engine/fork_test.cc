@@ -429,6 +429,26 @@ TEST(Fork, PeersRepairItWhileTheRestoredNodeIsAway) {
   cluster.ExpectHealed();
 }
 
+TEST(Fork, APeerKeepsADamagedBranchWhileTheRestoredNodeIsAway) {
+  ForkedCluster cluster;
+  Cluster& nodes = cluster.nodes;
+  RestoreNodeCBesideB(cluster);
+  for (int i = 0; i < 5; ++i) cluster.Write(kC, "overwritten", std::to_string(i));
+  nodes.Run(Seconds(1));
+  const FakeMap flushed = nodes.map(kB);
+  nodes.RestoreDisk(kB, {nodes.log(kB), flushed});
+  for (const std::uint64_t entry : {1U, 2U, 3U})
+    nodes.log(kB).Damage(kEventual, entry, OriginId(3));
+  nodes.Heal();
+  nodes.Isolate(kC);
+  nodes.Boot(kB);
+  nodes.Run(Seconds(15));
+  EXPECT_EQ(cluster.Read(kB, "overwritten"), "4");
+  cluster.Write(kB, "meanwhile");
+  nodes.Heal();
+  cluster.ExpectHealed();
+}
+
 TEST(Fork, TheRestoredNodeFindsItInItsUncachedLogEvenIfItsEntriesAreLost) {
   ForkedCluster cluster(Compacting());
   cluster.ForkNodeC(2, 8);
