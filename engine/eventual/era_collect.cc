@@ -140,6 +140,7 @@ void Era::OnMapFlushed(EraContext& context) {
 // An entry without writes. One with writes that is on its way does as well. A date that no majority has agreed on yet may
 // lie far ahead: nobody asked for this entry, and it would keep the node from writing until then.
 void Era::Promise(EraContext& context) {
+  if (context.only_wanted) return;  // the rest of the replay may hold a fence
   if (fence_ != Index() || spoiled_ || preparing_ > 0 || !Contains(context.voters, self_)) return;
   if (!context.has_space || !context.verified || !MayWrite(context)) return;
   const std::optional<Stamp> stamp = clock_.Issue(context.date, context.options.clock);

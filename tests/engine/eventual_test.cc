@@ -567,6 +567,22 @@ TEST(EraAlone, PromisesOnlyByADateThatAMajorityAgreesOn) {
   EXPECT_EQ(lone.Look(true).appends.size(), 1u);
 }
 
+TEST(EraAlone, PromisesNothingDuringAReplay) {
+  const RecoveredOrigin other{.origin = OriginId(2),
+                              .dropped = {},
+                              .last = {OriginSeq(1), Stamp(7), {}},
+                              .merged = OriginSeq(1)};
+  LoneEra lone{.era = Era(kA, OriginId(1), 0, {other}, Stamp()), .members = {kA, kB}};
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  lone.now = lone.now + lone.options.collect_every;
+  const EraOut out = lone.Step(true, [&](EraContext& context) {
+    context.only_wanted = true;
+    lone.era.OnTimer(context);
+  });
+  EXPECT_TRUE(out.appends.empty());
+  EXPECT_EQ(lone.Look(true).appends.size(), 1u);
+}
+
 // It was told by another member that nothing of these is kept any more, and says nothing of this origin until a state stands for
 // them: it acknowledges none of what is pushed, and has to ask for what follows.
 TEST(EraAlone, ServesItsOwnEntriesToWhoSaysThatItHoldsLessThanItDoes) {
