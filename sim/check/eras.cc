@@ -369,6 +369,16 @@ std::vector<Eras::Owed> Eras::OutsideCut(EraId era) const {
   return entries;
 }
 
+bool Eras::PrefixKeeps(NodeId node, EraId era, OriginAt last, const Owed& owed) const {
+  const Group& group = groups_.at(era);
+  const std::vector<Made>& older = group.logs.at(owed.dot.origin);
+  const std::uint64_t at = owed.dot.seq.value() - 1;
+  const bool is_older = at < older.size() && older[at].stamp == owed.entry.stamp &&
+                        older[at].payload == owed.entry.payload;
+  return group.branches.Keeps(era.era, group.branches.Resolve(node, WithSeq({}, last)),
+                              is_older ? owed.dot : group.branches.OnNewer(owed.dot), group.logs);
+}
+
 bool Eras::WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const {
   if (!IsTracked(era)) return IsKnown(era);
   return std::ranges::any_of(groups_.at(era).logs, [&](const auto& log) {

@@ -164,6 +164,8 @@ class Eras {
   };
   // The acknowledged entries that the era has ended without, and the absentees that hold them.
   std::vector<Owed> OutsideCut(EraId era) const;
+  // Whether the node's log up to `last` has that entry of a forked log, or a copy of it.
+  bool PrefixKeeps(NodeId node, EraId era, OriginAt last, const Owed& owed) const;
   bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
   // Whether the era's latest switch leaves the node out.
   bool IsAbsent(NodeId node, EraId era) const;

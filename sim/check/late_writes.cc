@@ -27,6 +27,15 @@ bool IsRestoredLog(const FallbackCheck& fallback, EraId era, OriginId origin) {
   });
 }
 
+// Whether the node's log up to `last` has the entry. After a fork, its number may name an entry of the other branch, and the node
+// may hold it as a copy under another origin.
+bool IsInPrefix(const Eras& eras, NodeId node, EraId era, OriginAt last, const Eras::Owed& owed) {
+  const Branches* const branches = eras.BranchesOf(era);
+  if (branches != nullptr && branches->IsAfterFork(owed.dot))
+    return eras.PrefixKeeps(node, era, last, owed);
+  return owed.dot.origin == last.origin && owed.dot.seq <= last.seq;
+}
+
 std::string RenderLate(const LateModel::Summary& summary) {
   std::string text =
       absl::StrCat(summary.applied, " applied, ", summary.listed, " listed, fallback ",
@@ -144,8 +153,7 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
                                    const char* how) {
   if (Find(era.group) == nullptr || IsGone(node)) return;
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
-    if (!Contains(owed.holders, node) ||
-        (last && (owed.dot.origin != last->origin || owed.dot.seq > last->seq)))
+    if (!Contains(owed.holders, node) || (last && !IsInPrefix(eras_, node, era, *last, owed)))
       continue;
     const std::optional<Index> verdict = VerdictOf(era, owed);
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;

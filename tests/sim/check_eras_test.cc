@@ -137,6 +137,19 @@ TEST_F(ForkChecks, ARepairThatRepublishesFirstPasses) {
   EXPECT_TRUE(eras.AreOnOneBranch({kCarts, 0}, {kA, kB}));
 }
 
+TEST_F(ForkChecks, ARepairMovesAnOwedEntryToTheLogOfItsCopy) {
+  const OriginAt first{kOne, OriginSeq(1)};
+  const Eras::Owed older{first, PutEntry(70, "k", "v"), kA, {kB}};
+  const Eras::Owed newer{first, PutEntry(80, "k", "w"), kA, {kA}};
+  EXPECT_TRUE(eras.PrefixKeeps(kB, {kCarts, 0}, first, older));
+  EXPECT_FALSE(eras.PrefixKeeps(kA, {kCarts, 0}, first, older));
+  EXPECT_TRUE(eras.PrefixKeeps(kA, {kCarts, 0}, first, newer));
+  Republish(newer.entry);
+  Adopt();
+  EXPECT_FALSE(eras.PrefixKeeps(kA, {kCarts, 0}, first, newer));
+  EXPECT_TRUE(eras.PrefixKeeps(kA, {kCarts, 0}, {OriginId(4), OriginSeq(1)}, newer));
+}
+
 TEST_F(ForkChecks, ABranchIsNotGivenUpWithItsWrites) {
   Adopt();
   EXPECT_EQ(found(), "FORK-1");
