@@ -9,6 +9,9 @@
 namespace quorate {
 namespace {
 
+// Once a majority cannot compare a short copy, the other members get so many resend periods, and then a last query.
+constexpr int kResendsBeforeLastQuery = 10;
+
 // Whether `late()` and `mode()` are of the same state, and that state includes all that the node has acted on.
 bool HasUsableLateState(const Raft& raft) {
   const std::optional<Incoming>& incoming = raft.incoming();
@@ -47,6 +50,20 @@ const LateEra* OldestDebt(const Raft& raft) {
     if (Contains(era.debtors, raft.self())) return &era;
   }
   return nullptr;
+}
+
+// A fallback log is trimmed on its own, so it does not wait for earlier eras that are kept for their absentees.
+bool HoldsEntriesOfDebt(const LateLogs& late, const Raft& raft, std::uint32_t era) {
+  if (ModeOfEra(raft.mode(), era) != Mode::kStrong) return late.HoldsUpTo(raft.group(), era);
+  return std::ranges::any_of(late.IdsOf(raft.group()), [&](const LateLogId& id) {
+    const OriginLog& log = late.logs().at(id).log;
+    return id.era == era && log.dropped().seq < log.last().seq;
+  });
+}
+
+bool IsQuorumWithSelf(const Raft& raft, const NodeSet& others) {
+  return IsQuorum(raft.configuration(),
+                  [&](NodeId node) { return node == raft.self() || Contains(others, node); });
 }
 
 }  // namespace
@@ -103,7 +120,7 @@ void LateDrain::DriveGroup(ReplicaContext& context, Raft& raft) {
     return ArmRetry(context.step, drain);
   if (oldest) return Submit(context, raft, drain);
   const LateEra* const debt = OldestDebt(raft);
-  if (debt != nullptr && !context.late.HoldsUpTo(raft.group(), debt->era))
+  if (debt != nullptr && !HoldsEntriesOfDebt(context.late, raft, debt->era))
     Settle(context, raft, drain, *debt);
 }
 
@@ -155,10 +172,12 @@ void LateDrain::CheckShortCopy(ReplicaContext& context, const LateLogId& id, Cur
   };
   const bool is_due = cursor.query_at == kNever;
   if (!raft.late().Owes(raft.self(), id.era) || std::ranges::all_of(members, is_unsure) ||
-      (is_due && IsQuorum(raft.configuration(), is_unsure)))
+      (is_due && Contains(cursor.unsure, raft.self())))
     return context.late.SetDecided(id, last);
   context.late.SetChecked(id, false);
   if (!is_due) return;
+  // This node joins the unsure members with its last query.
+  if (IsQuorumWithSelf(raft, cursor.unsure)) Insert(cursor.unsure, raft.self());
   cursor.query_at = step.now.mono + step.options.resend;
   for (const NodeId member : members) {
     if (!is_unsure(member)) raft.Send(step, member, RepairRequest{PlaceQuery(id, last.seq)});
@@ -179,7 +198,13 @@ void LateDrain::OnPlace(ReplicaContext& context, NodeId from, GroupId group,
   } else if (place.seq == late->log.last().seq) {
     OnFork(context, id, found->second, place);
   } else {
-    Insert(found->second.cursors[id].unsure, from);
+    const Raft& raft = context.groups.at(group);
+    Cursor& cursor = found->second.cursors[id];
+    const bool was_quorum = IsQuorumWithSelf(raft, cursor.unsure);
+    Insert(cursor.unsure, from);
+    if (!was_quorum && IsQuorumWithSelf(raft, cursor.unsure))
+      cursor.query_at =
+          context.step.now.mono + context.step.options.resend * kResendsBeforeLastQuery;
   }
 }
 

@@ -10,13 +10,12 @@ namespace {
 constexpr Duration kLateFlushDelay = Seconds(1);
 
 // Absentees compare their copies with this node's logs (place_query.h). Eras are deleted in order, so none is kept for them if that
-// would hold up a later one, or the settlement of this node's debt.
+// would hold up a later one, or the settlement of this node's debt of an eventual era.
 std::uint32_t FirstEraKeptForAbsentees(const Raft& raft) {
   std::uint32_t first = raft.mode().era;
-  if (Contains(raft.late().Debtors(), raft.self())) return first;
   for (std::uint32_t era = first; era-- > 0;) {
     if (ModeOfEra(raft.mode(), era) == Mode::kStrong) continue;
-    if (!raft.late().IsOpen(era)) break;
+    if (!raft.late().IsOpen(era) || raft.late().Owes(raft.self(), era)) break;
     first = era;
   }
   return first;

@@ -116,9 +116,11 @@ class DrainBed {
   std::deque<LateEntry> proposed;
   DrainStamps decided;
   std::vector<LogRecord> deletions;
+  std::size_t queries_to_third = 0;
 
  private:
   void Serve(const Effects& effects) {
+    queries_to_third += ReplicaFixture::Sent<RepairRequest>(effects, 3).size();
     for (const Forward& forward : ReplicaFixture::Sent<Forward>(effects, 2))
       proposed.push_back(
           DecodeLateEntry(forward.requests.front().payload.bytes()).value_or(CancelDebts()));
@@ -252,10 +254,31 @@ TEST(LateDrainStep, KeepsAShortCopyUntilAMajorityCannotCompareIt) {
   bed.Boot();
   bed.Pass(Seconds(5));
   bed.ReplyWithPlace(2, false);
+  bed.queries_to_third = 0;
+  for (int i = 0; i < 10; ++i) bed.Pass(bed.options.resend);
+  EXPECT_EQ(bed.queries_to_third, 1U);
   EXPECT_EQ(bed.Pending().entries, 2U);
   bed.Pass(bed.options.resend);
   EXPECT_EQ(bed.Pending().entries, 0U);
   EXPECT_TRUE(bed.proposed.empty());
+}
+
+TEST(LateDrainStep, SettlesAFallbackDebtAndKeepsLogsForAnAbsentee) {
+  DrainBed bed;
+  bed.state.eras = {{1, Index(5), {NodeId(3)}}, {2, Index(6), {NodeId(1)}}};
+  bed.state.fallback.is_allowed = false;
+  bed.Decided(DrainBed::kEnded, {1, 2});
+  bed.Hold(DrainBed::kEnded, {1, 2});
+  bed.Hold(DrainBed::kFallback, {3});
+  bed.Boot();
+  bed.ApplyAll();
+  EXPECT_TRUE(bed.state.Owes(NodeId(1), 2));
+  bed.Flush();
+  bed.Persist();
+  bed.ApplyAll();
+  EXPECT_FALSE(bed.state.Owes(NodeId(1), 2));
+  ASSERT_EQ(bed.deletions.size(), 1U);
+  EXPECT_TRUE(std::holds_alternative<DropOriginPrefix>(bed.deletions.front()));
 }
 
 TEST(LateDrainStep, KeepsLogsForAnAbsenteeUnlessTheDiskIsDamagedOrFull) {
