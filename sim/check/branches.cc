@@ -7,6 +7,14 @@ namespace {
 
 constexpr OriginId::rep kNewerBranchOffset = 10'000;
 
+// Null if nobody has created it. The dots come from the nodes under test.
+const CreatedEntry* FindCreated(OriginAt dot, const CreatedLogs& logs) {
+  const auto log = logs.find(dot.origin);
+  if (log == logs.end() || dot.seq == OriginSeq() || dot.seq.value() > log->second.size())
+    return nullptr;
+  return &log->second[dot.seq.value() - 1];
+}
+
 }  // namespace
 
 OriginId Branches::NewerOf(OriginId origin) {
@@ -31,10 +39,9 @@ bool Branches::IsAfterFork(OriginAt dot) const {
 void Branches::Follow(NodeId node, OriginAt dot, Digest chain, const CreatedLogs& logs) {
   const auto fork = forks_.find(dot.origin);
   if (fork == forks_.end()) return;
-  const std::vector<CreatedEntry>& older = logs.at(dot.origin);
-  const std::uint64_t seq = dot.seq.value();
+  const CreatedEntry* const older = FindCreated(dot, logs);
   fork->second.on_newer.erase(node);
-  if (IsAfterFork(dot) && (seq > older.size() || older[seq - 1].chain != chain))
+  if (IsAfterFork(dot) && (older == nullptr || older->chain != chain))
     fork->second.on_newer.insert(node);
 }
 
@@ -80,8 +87,12 @@ VersionVector Branches::Common(const VersionVector& vector) const {
 
 bool Branches::Keeps(std::uint32_t era, const VersionVector& vector, OriginAt dot,
                      const CreatedLogs& logs) const {
-  if (vector.Holds(dot) || !IsAfterFork(dot)) return vector.Holds(dot);
-  if (logs.at(dot.origin)[dot.seq.value() - 1].payload.empty()) return true;
+  if (!IsAfterFork(dot)) return vector.Holds(dot);
+  // Compactions and reports name no branch. Past the end of the older one, they mean the newer.
+  if (FindCreated(dot, logs) == nullptr) dot.origin = NewerOf(OriginOf(dot.origin));
+  const CreatedEntry* const entry = FindCreated(dot, logs);
+  if (entry == nullptr) return false;
+  if (vector.Holds(dot) || entry->payload.empty()) return true;
   for (const auto& [origin, log] : logs) {
     for (std::size_t i = 0; i < log.size() && i < vector.Of(origin).value(); ++i) {
       if (log[i].is_copy && Repeats(era, log[i].payload, dot, logs)) return true;
@@ -97,10 +108,11 @@ bool Branches::IsCopy(std::uint32_t era, const OriginEntry& entry, const Version
     const OriginId origin = OriginOf(last.origin);
     const OriginSeq base = forks_.at(origin).base;
     for (OriginAt dot{last.origin, Next(base)}; dot.seq <= last.seq; dot.seq = Next(dot.seq)) {
+      const CreatedEntry* const original = FindCreated(dot, logs);
+      if (original == nullptr) break;
       // It may move just past the end of the older branch.
-      const Stamp original = logs.at(dot.origin)[dot.seq.value() - 1].stamp;
       const Stamp moved(logs.at(origin).back().stamp.value() + dot.seq.value() - base.value());
-      if (original <= entry.stamp && entry.stamp <= std::max(original, moved) &&
+      if (original->stamp <= entry.stamp && entry.stamp <= std::max(original->stamp, moved) &&
           Repeats(era, entry.payload, dot, logs))
         return true;
     }
@@ -114,7 +126,9 @@ std::optional<OriginAt> Branches::FindUncopied(std::uint32_t era, OriginAt last,
   if (!IsAfterFork(last)) return std::nullopt;
   const OriginSeq base = forks_.at(OriginOf(last.origin)).base;
   for (OriginAt dot{last.origin, Next(base)}; dot.seq <= last.seq; dot.seq = Next(dot.seq)) {
-    if (logs.at(dot.origin)[dot.seq.value() - 1].payload.empty()) continue;
+    const CreatedEntry* const original = FindCreated(dot, logs);
+    if (original == nullptr) return dot;
+    if (original->payload.empty()) continue;
     std::optional<Stamp> earliest;
     for (const CreatedEntry& copy : copies) {
       if (copy.is_copy && copy.stamp > floor && Repeats(era, copy.payload, dot, logs))
@@ -130,7 +144,7 @@ std::optional<OriginAt> Branches::FindUncopied(std::uint32_t era, OriginAt last,
 bool Branches::Repeats(std::uint32_t era, const Payload& copy, OriginAt dot,
                        const CreatedLogs& logs) const {
   const std::vector<CreatedEntry>& log = logs.at(dot.origin);
-  const Payload& original = log[dot.seq.value() - 1].payload;
+  const Payload& original = log.at(dot.seq.value() - 1).payload;
   const std::uint64_t base = forks_.at(OriginOf(dot.origin)).base.value();
   const Version last_common{era, base == 0 ? 0 : log[base - 1].stamp.value(),
                             OriginOf(dot.origin).value()};

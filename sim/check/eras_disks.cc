@@ -155,7 +155,8 @@ void Eras::OnSkip(NodeId id, PersistSeq seq, const DropOriginPrefix& prefix) {
   VersionVector& written = node.written[era];
   group.branches.Follow(id, last, prefix.upto.chain, group.logs);
   const auto log = group.logs.find(group.branches.Resolve(id, last).origin);
-  const bool made = log != group.logs.end() && last.seq.value() <= log->second.size() &&
+  const bool made = log != group.logs.end() && last.seq > OriginSeq() &&
+                    last.seq.value() <= log->second.size() &&
                     log->second[last.seq.value() - 1].stamp == prefix.upto.stamp;
   const bool own = group.makers.contains(last.origin) && group.makers.at(last.origin) == id &&
                    !group.branches.IsAfterFork(last);

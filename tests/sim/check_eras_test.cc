@@ -155,6 +155,23 @@ TEST_F(ForkChecks, ABranchIsNotGivenUpWithItsWrites) {
   EXPECT_EQ(found(), "FORK-1");
 }
 
+TEST_F(ForkChecks, ANumberPastTheOlderBranchNamesTheNewerOne) {
+  const OriginEntry second = PutEntry(81, "l", "x");
+  eras.OnStepBegin(true);
+  Append(kA, 4, 2, second);
+  eras.OnStepBegin(false);
+  Republish(second);
+  eras.OnDurable(kA, PersistSeq(4));
+  EXPECT_FALSE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(2)}));
+  eras.OnWrite(kB, PersistSeq(3), AppendOrigin{kCarts, 0, OriginId(4), OriginSeq(1), {second}});
+  eras.OnDurable(kB, PersistSeq(3));
+  EXPECT_TRUE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(2)}));
+  EXPECT_FALSE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(3)}));
+  EXPECT_EQ(found(), "");
+  eras.OnWrite(kA, PersistSeq(5), DropOriginPrefix{kCarts, 0, kOne, {OriginSeq(2), Stamp(81), {}}});
+  EXPECT_EQ(found(), "SW-17");  // the third member has neither the entry nor its copy
+}
+
 TEST_F(ForkChecks, ACopyKeepsItsTimestamp) {
   Republish(PutEntry(90, "k", "w"));
   EXPECT_EQ(found(), "FORK-2");
