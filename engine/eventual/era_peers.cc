@@ -644,9 +644,8 @@ void Era::Notify(EraContext& context, Peer& peer) {
     if (peer.has_reported && peer.tips_at != kTipsInEveryReport)
       peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
     for (const auto& [origin, log] : logs_) {
-      const OriginPlace last = log.KnownPlaceUpTo(log.durable());
-      if (last.seq == log.durable() && last.seq > OriginSeq())
-        have.tips.push_back({origin, last, IsAdopted(origin)});
+      if (log.durable() > OriginSeq())
+        have.tips.push_back({origin, log.KnownPlaceUpTo(log.durable()), IsAdopted(origin)});
     }
     if (context.relays_progress) have.progress = ProgressOfPeers();
   }

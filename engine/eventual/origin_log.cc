@@ -1,8 +1,19 @@
 #include "engine/eventual/origin_log.h"
 
 #include <algorithm>
+#include <iterator>
 
 namespace quorate {
+namespace {
+
+// Reports carry the place of the last durable entry, which proves their branch. While that entry is neither cached nor the last
+// one, its place is an extra checkpoint.
+void InsertCheckpoint(std::vector<OriginPlace>& checkpoints, const OriginPlace& place) {
+  const auto at = std::ranges::lower_bound(checkpoints, place.seq, {}, &OriginPlace::seq);
+  if (at == checkpoints.end() || at->seq != place.seq) checkpoints.insert(at, place);
+}
+
+}  // namespace
 
 OriginLog::OriginLog(OriginPlace dropped, OriginPlace last, OriginSeq merged)
     : dropped_(dropped),
@@ -39,6 +50,7 @@ OriginLog::Fit OriginLog::Look(const OriginPlace& before,
 
 void OriginLog::Append(std::span<const OriginEntry> entries, PersistSeq seq) {
   REQUIRE(!entries.empty());
+  const OriginPlace tip = KnownPlaceUpTo(durable_);
   for (const OriginEntry& entry : entries) {
     INVARIANT(entry.stamp > last_.stamp);
     last_.seq = Next(last_.seq);
@@ -51,6 +63,7 @@ void OriginLog::Append(std::span<const OriginEntry> entries, PersistSeq seq) {
   }
   if (checkpoints_.empty() || BytesAfter(checkpoints_.back().seq) > bytes() / 16)
     checkpoints_.push_back(last_);
+  if (!PlaceAt(durable_)) InsertCheckpoint(checkpoints_, tip);
   if (!pending_.empty() && pending_.back().write == seq) {
     pending_.back().last = last_.seq;
   } else {
@@ -59,6 +72,15 @@ void OriginLog::Append(std::span<const OriginEntry> entries, PersistSeq seq) {
 }
 
 void OriginLog::OnPersisted(PersistSeq upto) {
+  if (pending_.empty() || pending_.front().write > upto) return;
+  if (!PlaceAt(durable_)) {
+    // The extra checkpoint stays only if it is as far from the previous one as a regular one.
+    const auto extra = std::ranges::find(checkpoints_, durable_, &OriginPlace::seq);
+    INVARIANT(extra != checkpoints_.end());
+    if (extra != checkpoints_.begin() &&
+        BytesAfter(std::prev(extra)->seq) - BytesAfter(durable_) <= bytes() / 16)
+      checkpoints_.erase(extra);
+  }
   while (!pending_.empty() && pending_.front().write <= upto) {
     durable_ = pending_.front().last;
     pending_.pop_front();
@@ -130,7 +152,9 @@ PersistSeq OriginLog::WriteOf(OriginSeq seq) const {
 
 void OriginLog::TrimCache(std::size_t entries, std::size_t bytes, OriginSeq upto) {
   REQUIRE(upto <= durable_);
+  const OriginPlace tip = KnownPlaceUpTo(durable_);
   while ((cache_.size() > entries || cache_bytes_ > bytes) && cached_from_ <= upto) ForgetFirst();
+  if (!PlaceAt(durable_)) InsertCheckpoint(checkpoints_, tip);
 }
 
 void OriginLog::ForgetFirst() {

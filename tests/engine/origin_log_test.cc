@@ -104,6 +104,29 @@ TEST_F(OriginLogs, OnlyWhatIsMergedLeavesTheMemory) {
   EXPECT_EQ(log_.PlaceAt(OriginSeq(3)), After(three_));
 }
 
+// A report without this place would count as a copy of any branch.
+TEST_F(OriginLogs, ThePlaceOfTheLastDurableEntryOutlivesTheCache) {
+  constexpr std::uint64_t kWrites = 1000;
+  for (std::uint64_t write = 1; write < kWrites; ++write) {
+    const OriginPlace tip = log_.last();
+    log_.OnPersisted(PersistSeq(write));
+    if (write % 2 == 0) log_.TrimCache(0, 0, log_.durable());
+    log_.Append(std::vector{E(100 + write)}, PersistSeq(write + 1));
+    ASSERT_EQ(log_.KnownPlaceUpTo(log_.durable()), tip) << write;
+    log_.TrimCache(0, 0, log_.durable());
+    log_.OnPersisted(PersistSeq(write));
+    ASSERT_EQ(log_.KnownPlaceUpTo(log_.durable()), tip) << write;
+  }
+  // The earlier ones do not accumulate, and compaction still finds a place nearby.
+  std::uint64_t known = 0;
+  for (std::uint64_t seq = 1; seq < kWrites; ++seq) {
+    const std::uint64_t nearest = log_.KnownPlaceUpTo(OriginSeq(seq)).seq.value();
+    if (nearest == seq) ++known;
+    EXPECT_LT(seq - nearest, kWrites / 8);
+  }
+  EXPECT_LT(known, kWrites / 8);
+}
+
 // Nothing behind a gap is merged before a state stands for it: what is on the disk need not wait in memory.
 TEST_F(OriginLogs, BehindAGapEntriesLeaveTheMemoryOnceTheyAreDurable) {
   log_.OnPersisted(PersistSeq(1));
