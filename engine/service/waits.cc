@@ -17,9 +17,11 @@ Index EndWithAbsentees(const Raft& raft, const Payload& token) {
                                                                                : Index();
 }
 
-// An eventual era serves a connection before its late writes are decided, and its token then no longer names them.
-bool DrainsIntoEventualEra(const Replica& replica, GroupId group) {
-  return replica.era(group) != nullptr && replica.late().Pending(group).entries > 0;
+// A token may not show that its connection has such writes. An eventual era serves the connection before they are decided, and
+// then no longer names them. After a restore, their numbers may be those of another branch, which is in the cut.
+bool DrainsEarlierEra(const Replica& replica, GroupId group) {
+  const LateBacklog pending = replica.late().Pending(group);
+  return pending.has_earlier_era || (replica.era(group) != nullptr && pending.entries > 0);
 }
 
 }  // namespace
@@ -63,7 +65,7 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
   const Raft* const raft = replica.group(wanted.group);
   // A late write is replicated by the entry that decides it.
   const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token) ||
-                       DrainsIntoEventualEra(replica, wanted.group);
+                       DrainsEarlierEra(replica, wanted.group);
   if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
   if (raft != nullptr)
     wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));

@@ -13,6 +13,37 @@ namespace {
 
 using RequestForm = ConnectionRequest::Kind;
 
+// Both branches may have a late entry with one number. No connection survives a restore, so its writes are of the newer one.
+bool IsOfNewerBranch(const Eras& eras, EraId era, const Eras::Owed& owed) {
+  EventualWrites writes;
+  if (!DecodeWrites(owed.entry.payload.bytes(), writes) || writes.empty()) return false;
+  const Eras::Write* const newer = eras.WriteIn(era, owed.dot, std::string(writes.front().key));
+  return newer != nullptr &&
+         (newer->refreshed == Version{} ? newer->version : newer->refreshed).ord ==
+             owed.entry.stamp.value();
+}
+
+// The origin's cursor may count the other branch, and a repair republishes the entry under another origin. Like a cursor, this
+// takes giving up an unreadable entry for its verdict.
+std::optional<Index> VerdictOfForkedEntry(const LateModel& late, std::uint32_t era,
+                                          const Eras::Owed& owed) {
+  EventualWrites written;
+  DecodeWrites(owed.entry.payload.bytes(), written);
+  for (const LateModel::Event& event : late.events()) {
+    if (event.era != era) continue;
+    if (event.kind == LateModel::Event::Kind::kSkipped &&
+        (event.dot.origin > owed.dot.origin ||
+         (event.dot.origin == owed.dot.origin && event.dot.seq >= owed.dot.seq)))
+      return event.index;
+    EventualWrites decided;
+    if (event.entry.stamp >= owed.entry.stamp &&
+        DecodeWrites(event.entry.payload.bytes(), decided) &&
+        std::ranges::equal(decided, written, {}, KeyWriteOf, KeyWriteOf))
+      return event.index;
+  }
+  return std::nullopt;
+}
+
 // Of the keys and values in the result of a history request.
 std::size_t ReturnedHistoryBytes(const service::Result& result) {
   const auto* const txn = std::get_if<TxnResult>(&result.body);
@@ -324,8 +355,15 @@ bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& wri
   const EraId era{group, write.era};
   if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, eras_.OnNewerBranch(era, write.dot)))
     return true;
-  if (std::ranges::count(eras_.OutsideCut(era), write.dot, &Eras::Owed::dot) > 0)
-    return holds_verdict();
+  const bool is_forked = eras_.OnNewerBranch(era, write.dot) != write.dot;
+  for (const Eras::Owed& owed : eras_.OutsideCut(era)) {
+    if (owed.dot != write.dot) continue;
+    if (!is_forked) return holds_verdict();
+    if (!IsOfNewerBranch(eras_, era, owed)) continue;
+    const std::optional<Index> at =
+        model == nullptr ? std::nullopt : VerdictOfForkedEntry(model->late(), write.era, owed);
+    return at && cluster_.holds(node, group, *at);
+  }
   const std::optional<Index> end = eras_.EndOf(era);
   return end && cluster_.holds(node, group, *end);
 }
