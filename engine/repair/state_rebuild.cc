@@ -42,14 +42,40 @@ bool AnyOriginLog(const Logs& logs, GroupId group, const Predicate& is_true) {
   return false;
 }
 
+bool RaftLogContinues(const Raft& raft, const StatePosition& state) {
+  return state.applied.index >= raft.log().start().entry.index;
+}
+
 // Whether this node's logs begin early enough to continue that state.
 bool LogsContinue(const Logs& logs, const Raft& raft, const StatePosition& state) {
   const auto has_gap = [&](const Era& era, OriginId origin, const OriginLog& log) {
     const OriginSeq merged = era.era() == state.mode.era ? state.merged.Of(origin) : OriginSeq();
     return era.era() >= state.mode.era && merged < log.dropped().seq;
   };
-  return state.applied.index >= raft.log().start().entry.index &&
-         !AnyOriginLog(logs, raft.group(), has_gap);
+  return RaftLogContinues(raft, state) && !AnyOriginLog(logs, raft.group(), has_gap);
+}
+
+// Whether a replay from the start lacks only origin entries, which other members may not have compacted yet.
+bool CanReplayWithPeers(const Logs& logs, const Raft& raft) {
+  const StatePosition empty{{}, raft.log().start().mode};
+  return RaftLogContinues(raft, empty) && !LogsContinue(logs, raft, empty);
+}
+
+// The other member with the next higher ID; 0: none.
+NodeId NextPeerAfter(const Raft& raft, NodeId node) {
+  for (const NodeId member : raft.configuration().Members()) {
+    if (member > node && member != raft.self()) return member;
+  }
+  return {};
+}
+
+// Cuts a peer's batch where this node's log starts. false: it is empty, or of another branch.
+bool CutAtLogStart(LogBatch& batch, const OriginPlace& start) {
+  if (batch.origin_entries.empty() || batch.before.seq >= start.seq) return false;
+  const std::uint64_t missing = start.seq.value() - batch.before.seq.value();
+  if (batch.origin_entries.size() < missing) return true;
+  batch.origin_entries.resize(missing);
+  return PlaceAfter(batch) == start;
 }
 
 bool AwaitsBranch(const Logs& logs, const Raft& raft) {
@@ -193,8 +219,9 @@ void StateRebuild::BeginRound(const Logs& logs, GroupId group, bool may_replay) 
   Generation& generation = lost_.at(group).generation;
   if (generation <= start.generation) generation = lost.NewGeneration();
   round_ = Round{group, start.generation, generation, logs.step().now.mono};
-  if (!may_replay || !IsTrusted(logs, lost) || !LogsContinue(logs, lost, {{}, start.mode}))
-    return BeginSurvey(logs);
+  const bool has_entries = LogsContinue(logs, lost, {{}, start.mode}) ||
+                           (lost_.at(group).has_failed && CanReplayWithPeers(logs, lost));
+  if (!may_replay || !IsTrusted(logs, lost) || !has_entries) return BeginSurvey(logs);
   round_->phase = Phase::kReplay;
   Run(logs, rebuild::Begin{start.mode});
 }
@@ -215,8 +242,9 @@ void StateRebuild::FailRound(const Logs& logs) {
   };
   Lost& lost = lost_.at(round_->group);
   const bool has_last_resort =
-      !lost.has_failed && ((round_->own && is_outvoted(*round_->own)) ||
-                           std::ranges::any_of(round_->members, is_outvoted));
+      !lost.has_failed &&
+      ((round_->own && is_outvoted(*round_->own)) ||
+       std::ranges::any_of(round_->members, is_outvoted) || CanReplayWithPeers(logs, own));
   lost.has_failed =
       !round_->is_inconclusive && !reaches_state && own.state_fault() == StateFault::kLost;
   lost.is_impossible =
@@ -403,7 +431,8 @@ void StateRebuild::OnNoReply(const Logs& logs) {
   round_->request.reset();
   round_->is_inconclusive = true;
   if (round_->phase == Phase::kMerge) return FailRound(logs);
-  if (round_->phase == Phase::kAdvance) return OnReplayEnded(logs, false);
+  if (round_->phase == Phase::kAdvance || round_->phase == Phase::kReplay)
+    return OnReplayEnded(logs, false);
   return round_->phase == Phase::kSurvey ? SurveyNext(logs) : FillFromNext(logs);
 }
 
@@ -486,7 +515,17 @@ bool StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
     return false;
   round_->request.reset();
   const LogId log{group, reply.wanted.era, reply.wanted.origin};
-  return OnRead(logs, {round_->awaited, log, reply.batch});
+  LogBatch batch = reply.batch;
+  if (round_->phase != Phase::kReplay ||
+      (logs.BoundsOf(log) && CutAtLogStart(batch, logs.StartOf(log))))
+    return OnRead(logs, {round_->awaited, log, std::move(batch)});
+  if (const NodeId next = NextPeerAfter(raft(logs), from); next != NodeId()) {
+    round_->request = Request{next, Payload(), reply.wanted};
+    SendRequest(logs);
+  } else {
+    OnReplayEnded(logs, false);
+  }
+  return true;
 }
 
 // ---- replaying the logs ----------------------------------------------------------------------------------------
@@ -496,7 +535,11 @@ void StateRebuild::ReplayNext(const Logs& logs) {
   Round& round = *round_;
   const StatePosition& at = *round.at;
   const Raft& own = raft(logs);
-  if (!LogsContinue(logs, own, at)) return OnReplayEnded(logs, false);
+  const NodeId first_peer = NextPeerAfter(own, NodeId());
+  const bool may_fetch =
+      round.phase == Phase::kReplay && round.targets.empty() && first_peer != NodeId();
+  if (may_fetch ? !RaftLogContinues(own, at) : !LogsContinue(logs, own, at))
+    return OnReplayEnded(logs, false);
   const StatePosition* const target =
       round.phase == Phase::kAdvance ? &round.targets.front().position : nullptr;
   const EraSlot* const slot = logs.eras().Find({round.group, at.mode.era});
@@ -506,6 +549,11 @@ void StateRebuild::ReplayNext(const Logs& logs) {
       const bool has_enough = target != nullptr && target->mode.era == at.mode.era &&
                               merged >= target->merged.Of(origin);
       if (has_enough || merged >= log.durable()) continue;
+      if (merged < log.dropped().seq) {
+        round.request = Request{first_peer, Payload(),
+                                LogPosition{at.mode.era, origin, merged.value() + 1, {}}};
+        return SendRequest(logs);
+      }
       round.awaited = logs.Read({round.group, at.mode.era, origin}, merged.value() + 1);
       return;
     }
@@ -520,7 +568,7 @@ void StateRebuild::ReplayNext(const Logs& logs) {
     }
   }
   const Index upto = target != nullptr ? target->applied.index : own.LeastUsableState();
-  if (at.applied.index >= upto) return OnReplayEnded(logs, true);
+  if (at.applied.index >= upto) return OnReplayEnded(logs, LogsContinue(logs, own, at));
   if (upto > own.log().durable() || (target == nullptr && upto > own.commit()))
     return OnReplayEnded(logs, false);
   round.awaited = logs.Read({round.group}, at.applied.index.value() + 1);

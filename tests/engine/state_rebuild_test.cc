@@ -178,6 +178,27 @@ TEST_F(Rebuild, EventualStatesAreMergedWhicheverKeysTheyHaveLost) {
   }
 }
 
+// Node A keeps its Raft log, and node C its origin logs.
+TEST_F(Rebuild, AReplayFetchesTheOriginEntriesThatOnlyAPeerHasKept) {
+  Start(Cluster::TestOptions(), Mode::kEventual);
+  for (const NodeId node : kNodes) {
+    Options& options = cluster_->options() = Compacting();
+    options.max_append_entries = 4;
+    options.snapshot_every = node == kA ? 1000 : 1;
+    if (node == kC) options.era.drop_every = 1000;
+    cluster_->Restart(node);
+  }
+  cluster_->Run(Seconds(2));
+  for (const NodeId node : {kA, kB, kC, kA}) Write("m", "of " + std::to_string(node.value()), node);
+  cluster_->Run(Seconds(2));
+  for (const NodeId node : kNodes) {
+    ASSERT_EQ(HasCompacted(node), node != kC);
+    ASSERT_EQ(cluster_->raft(node, group_).log().start().entry.index == Index(), node == kA);
+    Damage(node, "m");
+  }
+  ExpectRepaired();
+}
+
 TEST_F(Rebuild, AReplayPassesSeveralCollections) {
   Options options = Cluster::TestOptions();
   options.era.collect_every = Milliseconds(200);
