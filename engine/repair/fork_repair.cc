@@ -58,13 +58,16 @@ bool IsLostOrSilent(const Logs& logs, NodeId node) {
          (step.clock.started_at() <= since && !step.peers.HeardSince(node, since));
 }
 
-// A maker that is lost or silent cannot yield first, so a voter with its newer branch does.
+// A maker that is removed, lost or silent cannot yield first, so a voter with its newer branch does.
 bool ReplacesLostMaker(const Logs& logs, const EraSlot& slot, const OriginTip& tip) {
   const Catalogue& catalogue = logs.context().catalogue;
   const Era& era = slot.era;
   if (era.IsAdopted(tip.origin) || !Contains(slot.voters, logs.context().self())) return false;
   const auto maker = catalogue.origins().find(tip.origin);
-  if (maker == catalogue.origins().end() || !IsLostOrSilent(logs, maker->second.node)) return false;
+  if (maker == catalogue.origins().end()) return false;
+  const NodeId node = maker->second.node;
+  const bool is_member = Contains(logs.raft({slot.group}).configuration().Members(), node);
+  if (is_member && !IsLostOrSilent(logs, node)) return false;
   const OriginPlace& own = era.logs().at(tip.origin).last();
   return own.stamp > tip.last.stamp && era.BranchAdoptedByPeer(tip.origin) != own;
 }

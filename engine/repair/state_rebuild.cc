@@ -151,8 +151,11 @@ void CutAfterSwitch(EntryList& entries) {
 
 // A state does not say which branch of a forked log it has merged (ADR 20).
 bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
-  const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
-    return era.AwaitsBranch(origin) || era.forks().Has(origin);
+  // A removed member supplies no rows and never yields, but stays a peer until a state has applied its removal.
+  const NodeSet members = raft.configuration().Members();
+  const auto has_forked = [&](const Era& era, OriginId origin, const OriginLog&) {
+    const auto differs = [&](NodeId member) { return era.forks().Has(member, origin); };
+    return era.AwaitsBranch(origin) || std::ranges::any_of(members, differs);
   };
   const EraSlot* const slot = logs.eras().Current(logs.context().groups, raft.group());
   const bool only_lags = slot != nullptr && !slot->era.spoiled();
@@ -668,7 +671,12 @@ bool RowServer::OnStepDone(const Logs& logs, const StateRebuild& rebuild,
   reading_.erase(found);
   Raft* const raft = logs.context().groups.Find(done.group);
   if (raft == nullptr || !done.ok) return true;  // the peer sends its request again
-  const bool is_withheld = request.range.empty() && !StateRebuild::IsTrusted(logs, *raft);
+  const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
+    return era.forks().Has(origin);
+  };
+  // The peer may have the branch of a removed node, too.
+  const bool is_withheld = request.range.empty() && (!StateRebuild::IsTrusted(logs, *raft) ||
+                                                     AnyOriginLog(logs, done.group, has_forked));
   raft->Send(logs.step(), peer,
              RowsReply{.id = request.id,
                        .status = rebuild.StatusOf(*raft),
