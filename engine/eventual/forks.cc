@@ -8,6 +8,9 @@ namespace quorate {
 Forks::Relation Forks::Compare(const OriginLog& log, const OriginPlace& tip) {
   if (const std::optional<OriginPlace> here = log.PlaceAt(tip.seq))
     return *here == tip ? Relation::kSame : Relation::kForked;
+  // The last entry says nothing of a shorter and older branch, but a checkpoint after the fork does.
+  const OriginPlace known = log.KnownPlaceUpTo(tip.seq);
+  if (known.seq <= tip.seq && known.stamp > tip.stamp) return Relation::kForked;
   const OriginPlace& last = log.last();
   const bool is_ordered = tip.seq < last.seq ? tip.stamp < last.stamp : tip.stamp > last.stamp;
   return is_ordered ? Relation::kUnknown : Relation::kForked;

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/eventual/forks.h"
 #include "engine/eventual/origin_log.h"
 
 namespace quorate::origin_log_test {
@@ -102,6 +103,23 @@ TEST_F(OriginLogs, OnlyWhatIsMergedLeavesTheMemory) {
   EXPECT_TRUE(log_.IsCached(OriginSeq(3)));
   EXPECT_EQ(log_.PlaceAt(OriginSeq(1)), std::nullopt);
   EXPECT_EQ(log_.PlaceAt(OriginSeq(3)), After(three_));
+}
+
+TEST_F(OriginLogs, CheckpointsShowAnOlderBranchThatEndsInTheUncachedPart) {
+  constexpr std::uint64_t kWrites = 100;
+  std::vector<OriginPlace> own;
+  for (std::uint64_t write = 2; write <= kWrites; ++write) {
+    log_.Append(std::vector{E(1000 + write)}, PersistSeq(write));
+    own.push_back(log_.last());
+  }
+  log_.OnPersisted(PersistSeq(kWrites));
+  log_.TrimCache(0, 0, log_.durable());
+  std::vector<OriginEntry> older = three_;
+  for (const OriginPlace& place : own) {
+    older.push_back(E(30 + older.size()));
+    EXPECT_EQ(Forks::Compare(log_, After(older)), Forks::Relation::kForked) << older.size();
+    EXPECT_NE(Forks::Compare(log_, place), Forks::Relation::kForked) << older.size();
+  }
 }
 
 // A report without this place would count as a copy of any branch.
