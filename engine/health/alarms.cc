@@ -1,6 +1,6 @@
 // engine/health/alarms.cc — every alarm: its name, its effects, its condition and the operator's next step.
 //
-// To add one, add a row to `kAlarmRows`, and one at the same position to the table in docs/operate/operations.md. The
+// To add one, add a row to `kAlarmRows`, and one to the sorted table in docs/operate/alarms.md. The
 // metric, the log events, the status page and `quorate health` follow from the row.
 #include <algorithm>
 #include <utility>

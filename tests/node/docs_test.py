@@ -46,10 +46,10 @@ class NodeDocsTest(unittest.TestCase):
         self.assertGreater(len(told), 30)
         self.assertEqual(page('reference/metrics-reference.md').split('|---|---|---|\n')[1],
                          ''.join(f'| `{name}` | {kind} | {about} |\n' for name, about, kind in told))
-        operations = page('operate/operations.md')
-        self.assertLessEqual(set(re.findall(r'`(quorate_\w+)`', operations)), {name for name, _, _ in told})
-        self.assertEqual(re.findall(r'^\| `(\w+)`', operations.split('| Alarm |')[1].split('\n\n')[0], re.MULTILINE),
-                         re.findall(r'^quorate_alarm\{alarm="(\w+)"\}', metrics, re.MULTILINE))
+        alarms = page('operate/alarms.md')
+        self.assertLessEqual(set(re.findall(r'`(quorate_\w+)`', alarms + page('operate/monitoring.md'))), {name for name, _, _ in told})
+        self.assertEqual(re.findall(r'^\| `(\w+)`', alarms.split('| Alarm |')[1].split('\n\n')[0], re.MULTILINE),
+                         sorted(re.findall(r'^quorate_alarm\{alarm="(\w+)"\}', metrics, re.MULTILINE)))
 
     def test_the_secure_cluster_keeps_its_data_through_a_switch_and_a_replacement(self):
         self.assertEqual(self.run_commands_of('operate/secure-cluster.md', 30).split()[-1], 'pears')

@@ -53,7 +53,7 @@ for one in 1 2 3; do
   ip netns add q$one; ip link add v$one master q0 up type veth peer name eth0 netns q$one
   ip -n q$one addr add 10.9.0.$one/24 dev eth0; ip -n q$one link set eth0 up; ip -n q$one link set lo up
 done
-contain() { # NODE VERB: with the settings of the image, and those of docs/operate/operations.md
+contain() { # NODE VERB: with the settings of the image, and those of docs/operate/install.md
   install -d -o quorate /var/lib/quorate/q$1
   exec ip netns exec q$1 env $(sed -n "s/^ENV //p" /Containerfile) QUORATE_NODE=$1 QUORATE_MEMBERS=1=q1:7100,2=q2:7100,3=q3:7100 \
     QUORATE_INSECURE_LISTEN=true QUORATE_DATA=/var/lib/quorate/q$1 setpriv --reuid quorate --regid quorate --clear-groups quorate-node $2

@@ -13,6 +13,11 @@ DOCS = HERE.parents[1] / 'docs/operate'
 # By page and heading: a file of this directory, or FILE:NAME for its tests whose names start with test_NAME.
 # The tests run a node's command instead of systemd, podman and kubectl. None installs from source.
 RUNBOOKS = {
+    'alarms.md': {
+        'Alarms': 'alarms_test.py',
+        'Few inodes': 'inodes_test.py',
+        'Confirming damage': 'disk_fault_sweep_test.py',
+    },
     'backups.md': {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore',
@@ -35,6 +40,10 @@ RUNBOOKS = {
         'Hung disk': 'hung_disk_test.py',
         **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions', 'Files of another node'], 'io_errors_test.py'),
     },
+    'install.md': {
+        'Package': 'package_test.sh deployment_test.py',
+        'Containers': 'package_test.sh',
+    },
     'kubernetes.md': {
         **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
         'Updates': 'kube_update_test.py',
@@ -56,15 +65,9 @@ RUNBOOKS = {
         'Removed nodes': 'availability_test.py:a_removed_node',
         'Cluster identity': 'availability_test.py:a_node_of_another_cluster',
     },
-    'operations.md': {
-        'Confirming damage': 'disk_fault_sweep_test.py',
-        'Installation': 'package_test.sh deployment_test.py',
-        'Containers': 'package_test.sh',
-        'Users': 'clients_test.sh passwords_test.py:a_reload',
-        'Health check': 'health_test.py',
-        'Alarms': 'alarms_test.py',
-        'Few inodes': 'inodes_test.py',
+    'monitoring.md': {
         'Monitoring': 'health_test.py promtool_test.py status_page_test.py',
+        'Health check': 'health_test.py',
     },
     'repair.md': {
         'Corruption': 'scrub_test.py:the_background_scrub scrub_test.py:a_store_that_cannot_be_opened',
@@ -80,6 +83,7 @@ RUNBOOKS = {
         ['1. Create certificates and users', '2. Start the nodes', '3. Write data and switch modes', '4. Replace a member'],
         'docs_test.py:the_secure_cluster'),
     'tls-and-passwords.md': {
+        'Users': 'clients_test.sh passwords_test.py:a_reload',
         'Checking certificates': 'certificates_test.py:the_configuration_check',
         'Renewing certificates': 'certificates_test.py:sighup runbooks_test.py:change_the_certificate_authority',
         'Expired certificates': 'certificates_test.py:certificates_that_expire certificates_test.py:no_node_is_safe',
@@ -94,21 +98,23 @@ RUNBOOKS = {
     },
 }
 # Pages and sections that have no steps of their own to follow.
-REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'production.md']
+REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md']
 REFERENCE_SECTIONS = {
+    'alarms.md': ['Alarms and exit codes', 'Exit codes'],
     'backups.md': ['What a backup holds'],
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
     'disk-faults.md': ['Disk faults'],
+    'install.md': ['Installation', 'From source'],
     'kubernetes.md': ['Kubernetes'],
     'long-outages.md': ['Long outages', 'What an absence costs', 'What to watch', 'When the member returns'],
     'members.md': ['How it works', 'Eventual namespaces', 'Host names and unreachable peers'],
-    'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Log', 'Exit codes'],
+    'monitoring.md': ['Readiness', 'Log'],
     'repair.md': ['Repair'],
     'secure-cluster.md': ['Set up a secure cluster', 'On separate machines'],
     'storage.md': ['Storage and memory', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
-    'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
+    'tls-and-passwords.md': ['Users, certificates and passwords', 'Authentication and TLS', 'Trust anchors'],
     'upgrades.md': ['Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],
 }
 

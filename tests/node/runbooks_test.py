@@ -306,7 +306,7 @@ class SettingsTest(Runbook):
         self.cluster.settings['max_value_bytes'] = 2 << 20
         for node in self.cluster.ids:
             config = self.cluster.arguments(node)[1]
-            effective = json.loads(self.shell(documented('operations.md', 'quorate-node config'), {'FILE': config}))
+            effective = json.loads(self.shell(documented('install.md', 'quorate-node config'), {'FILE': config}))
             self.assertEqual(effective['max_value_bytes'], 2 << 20)
             self.shell(documented('upgrades.md', 'quorate health --safe-to-stop'), {'NODE': node})
             self.cluster.stop(node)

@@ -147,7 +147,7 @@ std::vector<std::string> AlarmLines(std::int64_t node, const NodeReport& report)
     lines.push_back(line.oldest.has_details()
                         ? AlarmLine(node, line.oldest)
                         : absl::StrCat("node ", node, " has the alarm ", line.oldest.name,
-                                       ": see Alarms in operations.md"));
+                                       ": see alarms.md"));
   }
   return lines;
 }

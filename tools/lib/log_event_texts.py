@@ -11,7 +11,7 @@ object with `time` (UTC), `event` and the fields listed below:
 ```
 
 Event names are stable; the wording of `why` is not. If a line would exceed 4 KiB, each text in it is truncated to 100
-bytes. A field in parentheses is not always present. See also [monitoring](../operate/operations.md#monitoring).
+bytes. A field in parentheses is not always present. See also [monitoring](../operate/monitoring.md).
 
 | Field | Content |
 |---|---|
@@ -35,9 +35,9 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
     'Start and stop': {
         'node.started': (
             'The node has opened its data directory and its ports. `boot` is the number of this boot; `clients` and `peers` are '
-            'its listen addresses. It may not be [ready](../operate/operations.md#readiness) yet.', ''),
+            'its listen addresses. It may not be [ready](../operate/monitoring.md#readiness) yet.', ''),
         'node.failed': (
-            'The node could not start. `code` is its [exit code](../operate/operations.md#exit-codes).',
+            'The node could not start. `code` is its [exit code](../operate/alarms.md#exit-codes).',
             'Correct what `why` names.'),
         'node.insecure': (
             '`insecure_listen` is set, and a port is reachable from other machines without authentication.',
@@ -48,7 +48,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.ended': ('The shutdown is complete. The exit code is 0. With `why`, the disk hung and the node did not wait for it.', ''),
         'node.restarts': (
             'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
-            'damage](../operate/operations.md#confirming-damage). It closes its connections and starts again in the same process.',
+            'damage](../operate/alarms.md#confirming-damage). It closes its connections and starts again in the same process.',
             'See [I/O errors](../operate/disk-faults.md#io-errors).'),
         'node.stopped': (
             'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
@@ -99,7 +99,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'and the file `DATA/RESTORED` is removed.', ''),
         'alarm.raised': ('The node has raised this alarm for a namespace, or for the whole node (`*`). Each further namespace, peer or '
                          'file gets a line too, at most ten at a time; `suppressed` counts the rest.',
-                         'Follow `next_step`. See [alarms](../operate/operations.md#alarms).'),
+                         'Follow `next_step`. See [alarms](../operate/alarms.md).'),
         'alarm.cleared': ('The cause of this alarm has ended, in all namespaces.', ''),
         'clock.skewed': (
             'The node\'s wall clock is more than a second from cluster time. `wall_minus_cluster_ms` is the difference, as a string.',

@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
-          description: See Alarms in operations.md.
+          description: See alarms.md.
       - alert: QuorateMemberChangePending
         expr: quorate_member_change_pending_seconds > 1800
         labels: {severity: warning}
@@ -179,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has less than 10 % of its inodes left above the reserve"
-          description: See Few inodes in operations.md.
+          description: See Few inodes in alarms.md.
       - alert: QuorateNamespaceNotServed
         expr: max by (job, namespace) (quorate_namespace_ready) == 0
         for: 2m

@@ -105,7 +105,7 @@ tests:
           - exp_labels: {job: quorate, instance: bad, alarm: clock_skew, severity: warning}
             exp_annotations:
               summary: bad has the alarm clock_skew
-              description: See Alarms in operations.md.
+              description: See alarms.md.
   - interval: 1m
     input_series:
       - {series: 'quorate_namespace_divergent_members{job="quorate",instance="bad",namespace="carts"}', values: 0 1x40}
@@ -357,7 +357,7 @@ tests:
           - exp_labels: {job: quorate, instance: bad, severity: warning}
             exp_annotations:
               summary: bad has less than 10 % of its inodes left above the reserve
-              description: See Few inodes in operations.md.
+              description: See Few inodes in alarms.md.
   - interval: 1m
     input_series:
       - {series: 'quorate_namespace_ready{job="quorate",instance="a",namespace="bad"}', values: 1 0x40}
