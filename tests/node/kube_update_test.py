@@ -31,9 +31,9 @@ CONTAINER, = SET['template']['spec']['containers']
 BLOCKED_SECONDS = SET['minReadySeconds'] + 5
 
 
-def documented(words):
+def documented(words, page='kubernetes.md'):
     """The page's one block of commands that contains `words`."""
-    blocks = re.findall(r'^```shell\n(.*?)^```$', (ROOT / 'docs/operate/kubernetes.md').read_text(), re.M | re.S)
+    blocks = re.findall(r'^```shell\n(.*?)^```$', (ROOT / 'docs/operate' / page).read_text(), re.M | re.S)
     block, = (block for block in blocks if words in block)
     return block
 
@@ -218,7 +218,7 @@ class UpdateTest(kube_apiserver.TestCase):
         self.found(self.released)
         self.assertIn('change it to OnDelete', self.shell(str(SCRIPT), code=1))
         self.shell('''kubectl patch statefulset quorate --patch '{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 0}}}}' ''')
-        self.shell(documented('kubectl patch'))
+        self.shell(documented('kubectl patch', 'upgrades.md'))
         self.shell(str(SCRIPT))
         self.assertEqual(self.stopped(), [])
         self.crash(0)

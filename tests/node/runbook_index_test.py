@@ -94,6 +94,7 @@ RUNBOOKS = {
     'upgrades.md': {
         'Upgrades': 'upgrade_test.py:rolling_upgrade restart_under_load_test.py:a_restarted_node',
         'Rolling back': 'upgrade_test.py:rollback',
+        'The Kubernetes manifest of 0.2.0': 'kube_update_test.py',
         'Changing settings': 'runbooks_test.py:change_a_setting',
     },
 }
@@ -115,7 +116,8 @@ REFERENCE_SECTIONS = {
     'storage.md': ['Storage and memory', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Users, certificates and passwords', 'Authentication and TLS', 'Trust anchors'],
-    'upgrades.md': ['Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],
+    'upgrades.md': ['Nodes of earlier releases', 'Data of earlier releases', 'Long revisions of 0.3.0',
+                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],
 }
 
 
