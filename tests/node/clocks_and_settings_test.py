@@ -9,7 +9,7 @@ import time
 import unittest
 import urllib.request
 
-from common import memory_directory, request, wait_until
+from common import max_cluster_version, memory_directory, request, wait_until
 
 NODE, MOCK_CLOCK = map(os.path.abspath, sys.argv[1:3])
 NODES = (1, 2, 3)
@@ -89,7 +89,7 @@ class Cluster(unittest.TestCase):
 
     def up(self):
         self.start(*NODES)
-        self.wait_for_version(6)
+        self.wait_for_version(max_cluster_version(NODE))
         self.assertEqual(self.decided(1, 'NS.CREATE', 'cache', 'eventual'), ':1')
         self.assertEqual(self.decided(1, 'SET', 'a', '0', namespace='cache'), '+OK')
 
@@ -149,7 +149,7 @@ class Cluster(unittest.TestCase):
         self.up()
         self.kill(1)
         self.start(1, flags=['--max_value_bytes', str(4 << 20)])
-        self.wait_for_version(6)
+        self.wait_for_version(max_cluster_version(NODE))
         self.assertEqual(self.decided(1, 'SET', 'k', b'x' * (2 << 20)), '+OK')
         self.assertIn('TOOBIG', self.decided(2, 'SET', 'k', b'x' * (3 << 20)))
         self.kill(1, 2)
@@ -164,7 +164,7 @@ class Cluster(unittest.TestCase):
         self.assertIn('requires cluster version 2', self.ask(2, 'CLUSTER.RESETCLOCK'))
         self.kill(1)
         self.start(1, flags=['--max_value_bytes', str(4 << 20)])
-        self.wait_for_version(6)
+        self.wait_for_version(max_cluster_version(NODE))
         self.assertEqual([self.decided(node, 'STRLEN', 'k') for node in NODES], [':0'] * 3)
 
 

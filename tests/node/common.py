@@ -1,9 +1,11 @@
 """What the tests of whole clusters share: the command line, clients that write, and a machine of their own."""
 import collections
+import functools
 import itertools
 import json
 import os
 import random
+import re
 import shutil
 import socket
 import subprocess
@@ -19,6 +21,15 @@ SANITIZED = 'SANITIZED_NODES' in os.environ
 # leadership. On an idle machine, set DEFAULT_TIMEOUTS=1 to test the default settings.
 LARGE_WRITE_TIMEOUTS = {} if 'DEFAULT_TIMEOUTS' in os.environ else {
     'election_timeout_min_ms': 4500, 'election_timeout_max_ms': 6000, 'request_timeout_ms': 60_000}
+
+
+@functools.cache
+def max_cluster_version(program):
+    """The highest cluster version that a quorate-node supports. A release without the setting supports only version 1."""
+    options = subprocess.run([program, 'options', '--markdown'], text=True, capture_output=True, check=True).stdout
+    assert '`client_listen`' in options, options
+    found = re.search(r'^\| `max_cluster_version` \| `(\d+)`', options, re.MULTILINE)
+    return int(found[1]) if found else 1
 
 
 def isolate(probe, *kinds):

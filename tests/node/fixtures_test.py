@@ -17,7 +17,7 @@ import unittest
 import grpc
 
 import namespace_state as state
-from common import wait_until
+from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster, failure
 from grpc_main import main
 from namespace_state import ETCD_NAMESPACE, retry
@@ -150,7 +150,7 @@ class DataCase(ArchiveCase):
                 return {entry[entry.index(b'name') + 1].decode() for entry in client.retry('NS.LIST')}
 
             wait_until(lambda: names() == {'default', *self.namespaces}, 'the catalogue is replayed')
-        state.wait_for_cluster_version(self.cluster, state.max_cluster_version(NODE))
+        state.wait_for_cluster_version(self.cluster, max_cluster_version(NODE))
 
     def stop(self):
         for node in self.cluster.ids:
@@ -257,7 +257,7 @@ class BackupCase(ArchiveCase):
     def test_restores(self):
         self.assertCountEqual([space['name'] for space in self.quorate('backup', '--verify', 'backup.bin')['namespaces']], self.namespaces)
         self.cluster.create(NODE)
-        state.wait_for_cluster_version(self.cluster, state.max_cluster_version(NODE))
+        state.wait_for_cluster_version(self.cluster, max_cluster_version(NODE))
         self.quorate('restore', 'backup.bin', '--at', self.cluster.place(1))
         self.on_every_node(self.holds_rows)
         self.on_every_node(self.has_restarted_history)

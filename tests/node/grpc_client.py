@@ -9,7 +9,6 @@ import tempfile
 import grpc
 from google.protobuf import symbol_database
 
-from common import wait_until
 from local_cluster import Cluster
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'net' / 'proto'
@@ -122,9 +121,9 @@ class GrpcCluster(Cluster):
             client.retry('NS.CREATE', name, mode)
             if history:
                 client.retry('NS.HISTORY', name, 'ON')
+        self.wait_for_latest_version()
         for node in self.processes:
             with self.client(node, name) as client:
                 client.retry('NS.HISTORY', name)
-                wait_until(lambda: b'cluster_version:6' in client('INFO'), f'node {node} is at cluster version 6')
                 client.retry('DEL', 'absent')
         return name

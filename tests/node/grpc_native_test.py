@@ -18,7 +18,7 @@ import grpc
 from google.protobuf import descriptor_pb2
 
 import admin_api
-from common import wait_until
+from common import max_cluster_version, wait_until
 from grpc_client import SERVICES, Api, GrpcCluster, enum_name, failure
 from grpc_main import main
 
@@ -304,7 +304,7 @@ class NativeTest(unittest.TestCase):
         self.namespace()
         wait_until(lambda: cluster.Status().ready, 'node 2 is ready')
         status = cluster.Status()
-        self.assertEqual((status.node, status.cluster_version), (2, 6))
+        self.assertEqual((status.node, status.cluster_version), (2, max_cluster_version(NODE)))
         self.assertIn(next(group.leader for group in status.groups if group.name == 'default'), self.cluster.ids)
         settings = cluster.Configuration().settings
         self.assertEqual((settings['grpc_listen'], settings['request_timeout_ms']), (self.cluster.grpc_place(2), '3000'))

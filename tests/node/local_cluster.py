@@ -9,7 +9,7 @@ import ssl
 import subprocess
 import sys
 
-from common import request, wait_until
+from common import max_cluster_version, request, wait_until
 
 
 class Error(str):
@@ -182,6 +182,13 @@ class Cluster:
         except OSError:
             return False
         return True
+
+    def wait_for_latest_version(self):
+        """Until each running node is at the highest cluster version that its program supports."""
+        for node, process in self.processes.items():
+            line = f'cluster_version:{max_cluster_version(process.args[0])}'
+            with self.client(node) as client:
+                wait_until(lambda: line in client.retry('INFO').decode().splitlines(), f'node {node} shows {line}')
 
     def stop(self, node):
         self.processes[node].terminate()

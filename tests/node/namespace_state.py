@@ -4,7 +4,6 @@ make_fixtures.py records them from a release, and fixtures_test.py compares thos
 releases cannot change, so keep the names and shapes of the fields.
 """
 import re
-import subprocess
 
 import grpc
 
@@ -15,14 +14,6 @@ from local_cluster import Error
 ETCD_NAMESPACE = 'etcd'
 ALL_KEYS = {'key': b'\0', 'range_end': b'\0'}
 TEMPORARY_CODES = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.RESOURCE_EXHAUSTED)  # the last: BUSY
-
-
-def max_cluster_version(program):
-    """The highest cluster version that a quorate-node supports. A release without the setting supports only version 1."""
-    options = subprocess.run([program, 'options', '--markdown'], text=True, capture_output=True, check=True).stdout
-    assert '`client_listen`' in options, options
-    found = re.search(r'^\| `max_cluster_version` \| `(\d+)`', options, re.MULTILINE)
-    return int(found[1]) if found else 1
 
 
 def cluster_version(cluster, node):

@@ -29,9 +29,7 @@ class RebuildTest(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(directory, PORT, scrub_rate_mb=0, map_compression='none', **settings))
         self.cluster.create(NODE)
         self.namespace = namespace
-        for node in self.cluster.ids:
-            with self.cluster.client(node) as client:
-                wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), f'node {node} is at cluster version 6')
+        self.cluster.wait_for_latest_version()
         if namespace:
             with self.cluster.client(1) as client:
                 client.retry('NS.CREATE', namespace, 'strong')

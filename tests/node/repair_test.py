@@ -139,9 +139,7 @@ class RepairTest(unittest.TestCase):
                     wait_until(lambda: client.rows() == expected, f'node {node} has all {len(expected)} keys')
 
         cluster.create(NODE)
-        for node in NODES:
-            with cluster.client(node) as client:
-                wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), f'node {node} is at cluster version 6')
+        cluster.wait_for_latest_version()
         with cluster.client(1) as client:
             client.retry('NS.CREATE', 'e', 'strong')
             write(3, 'compacted', 200)

@@ -16,7 +16,7 @@ import time
 import unittest
 
 from admin_api import alarms, health, wait_until_ready, wait_until_version
-from common import wait_until
+from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster, Stub, failure
 from grpc_main import main
 
@@ -35,7 +35,7 @@ class RestoreTest(unittest.TestCase):
         self.file = self.directory / 'file'
         self.clusters = 0
 
-    def cluster(self, size=1, version=6):
+    def cluster(self, size=1, version=max_cluster_version(NODE)):
         self.clusters += 1
         directory = self.directory / f'cluster{self.clusters}'
         directory.mkdir()

@@ -262,8 +262,7 @@ class SurvivorsTest(unittest.TestCase):
         with Cluster(cluster.directory / 'other', PORT + 5, size=1) as namesake:
             namesake.create(NODE)
             for one in (cluster, namesake):
-                with one.client(1) as client:
-                    wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), 'the cluster has an ID')
+                one.wait_for_latest_version()  # the cluster then has an ID
                 one.stop(1)
         cluster.kill()
 

@@ -18,11 +18,11 @@ import time
 import unittest
 
 import common
-from common import wait_until
+from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster
 from grpc_main import main
 from local_cluster import Cluster, Error
-from namespace_state import ETCD_NAMESPACE, cluster_version, max_cluster_version, wait_for_cluster_version
+from namespace_state import ETCD_NAMESPACE, cluster_version, wait_for_cluster_version
 from upgrade_history import History
 from upgrade_load import TEMPORARY, Failed, Version3Load
 
