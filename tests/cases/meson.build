@@ -49,7 +49,8 @@ test(
 )
 
 # The cases that releases generated must still compile. They record a failure, so they are not run.
-foreach name, release : {'released_case': '16656c2', 'released_case_b668f59': 'b668f59', 'released_case_9d1662b': '9d1662b'}
+foreach release : ['16656c2', 'b668f59', '9d1662b', '6fe7259']
+  name = 'released_case_' + release
   executable(
     name,
     configure_file(input: '../fixtures' / release / 'engine_case.cc.in', output: name + '.cc', copy: true),

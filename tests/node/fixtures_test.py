@@ -16,6 +16,7 @@ import unittest
 
 import grpc
 
+import late_outage
 import namespace_state as state
 from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster, failure
@@ -49,7 +50,7 @@ class ArchiveCase(unittest.TestCase):
 
     def on_every_node(self, check, **labels):
         for name, namespace in self.namespaces.items():
-            for node in self.cluster.ids:
+            for node in sorted(self.cluster.processes):
                 with (self.subTest(check.__name__, namespace=name, node=node, **labels),
                       self.cluster.client(node, name) as client, self.cluster.api(node) as api):
                     check(client, api, name, namespace)
@@ -228,10 +229,50 @@ class DataCase(ArchiveCase):
                 for other in refreshed:
                     self.assertEqual(client.retry('PEXPIREAT', other, YEAR_2201_MS), 1)
             namespace['rows'][key] = 'overwritten'
+            namespace['expiry_ms'].pop(key, None)
             namespace['expiry_ms'].update(dict.fromkeys(refreshed, YEAR_2201_MS))
             # In an eventual namespace a refresh keeps the version.
             for changed in (key, *refreshed) if namespace['mode'] == 'strong' else (key,):
                 namespace.get('versions', {}).pop(changed, None)
+
+
+class LateCase(DataCase):
+    """The record is that of nodes 1 and 2. Node 3 still holds the late writes of the outage `owed`."""
+
+    def test_opens(self):
+        cluster = self.cluster
+        self.check_offline()
+        cluster.start(NODE, 1, 2)
+        for check in (self.holds_rows, self.holds_versions, self.holds_revision):
+            self.on_every_node(check)
+        for node in cluster.processes:
+            for name, namespace in self.namespaces.items():
+                wait_until(lambda: late_outage.records(cluster, node, name, 'conflicts') == namespace['conflicts'],
+                           f'node {node} lists the recorded conflicts of {name}')
+            late_outage.wait_for_metric(cluster, node, 'carts', 'late_owing_members', 1)
+            late_outage.wait_for_metric(cluster, node, 'sessions', 'tombstones', 1)
+
+        cluster.start(NODE, 3)
+        outages = ['decided', 'owed']
+        late_outage.wait_until_decided(cluster, outages)
+        for name in late_outage.NAMES:
+            self.namespaces[name]['rows'] = late_outage.decided_rows(outages)
+            self.namespaces[name]['expiry_ms']['owed:free'] = late_outage.EXPIRY_MS
+        self.on_every_node(self.holds_rows, after='the late writes')
+        self.write_on_top()
+        self.on_every_node(self.holds_rows, after='writes')
+        self.stop()
+
+        self.start()
+        late_outage.wait_until_decided(cluster, outages)
+        self.make_strong('sessions')  # the stub has outranked node 3's older value, and both branches of the fork remain
+        self.on_every_node(self.holds_rows, after='a restart')
+        self.stop()
+
+    def test_fallback_resumes_without_a_quorum(self):
+        self.cluster.start(NODE, 3)
+        with self.cluster.client(3) as client:
+            self.assertEqual(client.retry('MGET', 'decided:taken', 'owed:taken', 'owed:removed'), [b'strong', b'late', None])
 
 
 class MirrorCase(ArchiveCase):
@@ -329,7 +370,7 @@ def load_tests(loader, _tests, _pattern):
             cases.append(type(f'{release.name}_mirror', (MirrorCase,), {'archive': release / 'killed.tar.xz'}))
         for archive in sorted(release.glob('*.tar.xz')):
             name = archive.name.removesuffix('.tar.xz')
-            case = BackupCase if name in ('backup', 'snapshot') else DataCase
+            case = {'backup': BackupCase, 'snapshot': BackupCase, 'late': LateCase}.get(name, DataCase)
             cases.append(type(f'{release.name}_{name}', (case,), {'archive': archive}))
     suite = unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
     assert suite.countTestCases() > 0, 'no fixture matches'

@@ -66,7 +66,6 @@ python_tests = {
   'io_errors_test': [quorate_node, hung_disk],
   'lag_and_switch_test': [quorate, quorate_node, hung_disk],
   'late_deletes_test': [quorate_node],
-  'late_fixture_test': [quorate_node],
   'late_recovery_test': [quorate_node],
   'login_test': [quorate_node],
   'monitoring_test': [quorate_node],
@@ -186,7 +185,8 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
   endif
   test(name, isolated, args: [command, programs], kwargs: real_nodes + {'suite': suites})
 endforeach
-test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 600})
+# It is long and mostly waits, so it starts first.
+test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 750, 'priority': 1})
 
 # The gate runs a sample that changes with the commit, and `tools/dev test --full disk-faults` every case.
 sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk]
