@@ -2,7 +2,7 @@
 """A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
 stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node; if it does not rise, every
 node goes back at the end. If the release supports cluster version 3, the load also has scripts, TTL refreshes, a history, watches
-and leases. `tools/dev upgrade` builds both programs.
+and leases. From version 6, a namespace switches without each node that is down. `tools/dev upgrade` builds both programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
@@ -18,6 +18,8 @@ import time
 import unittest
 
 import common
+import late_outage
+from admin_api import move_leader
 from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster
 from grpc_main import main
@@ -188,10 +190,18 @@ class UpgradeTest(unittest.TestCase):
     def restart(self, node, program, is_killed=False):
         """After a kill, `program` replays the logs that the other one has written."""
         print(f'node {node}: {"released" if program is OLD else "current"} program{", after a kill" if is_killed else ""}', flush=True)
+        other_node = node % 3 + 1
+        if OLD_VERSION >= 6:
+            with self.cluster.client(other_node) as client:
+                client.switch('switching', 'eventual')
+            common.wait_for_progress(self.writers)
         if is_killed:
             self.cluster.kill(node)
         else:
             self.cluster.stop(node)
+        if OLD_VERSION >= 6:
+            with self.cluster.client(other_node) as client:
+                wait_until(lambda: client('NS.MODE', 'switching', 'strong', 'WITHOUT', node) == 'OK', f'the switch leaves out node {node}')
         common.wait_for_progress(self.writers)
         self.cluster.start(program, node)
         self.serves(node)
@@ -363,6 +373,41 @@ class HistoryTest(unittest.TestCase):
 
     def test_the_retention_crosses_the_upgrade(self):
         self.shorten(self.history.compact, self.history.retain_from)
+
+
+@unittest.skipIf(OLD_VERSION < 6, 'the release has no late writes')
+class LateWritesTest(unittest.TestCase):
+    def test_late_writes_cross_between_the_programs(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True, balance_leaders=False))
+        cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        late_outage.send(cluster, 1, None, 'NS.CREATE carts eventual', 'NS.CREATE sessions eventual')
+        tags = []
+        # One node is killed during each outage, and returns with the given program. The leader then decides the late writes.
+        for tag, absentee, leader, killed, program in (('old_to_new', 3, 1, 1, NEW), ('new_to_old', 1, 2, 2, OLD),
+                                                       ('rolled_back', 1, 2, 1, OLD), ('upgraded', 1, 2, 1, NEW),
+                                                       ('new_to_new', 1, 2, 2, NEW), ('last_node', 3, 1, 3, NEW)):
+            tags.append(tag)
+            late_outage.begin(cluster, absentee, tag)
+            cluster.kill(killed)
+            if killed != absentee:
+                cluster.start(program, killed)
+            for name in late_outage.NAMES:
+                move_leader(cluster, name, leader)
+            if killed == absentee:
+                cluster.start(program, killed)
+            late_outage.heal(cluster, absentee)
+            late_outage.wait_until_decided(cluster, tags)
+            for node, name in itertools.product(cluster.ids, late_outage.NAMES):
+                with cluster.client(node, name) as client:
+                    self.assertEqual(client.rows(), late_outage.decided_rows(tags), (tag, node, name))
+        wait_for_cluster_version(cluster, NEW_VERSION)
+        for node in cluster.ids:
+            cluster.stop(node)
+            self.assertEqual(cluster.run(NEW, 'check', f'node{node}').returncode, 0)
+            for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
+                self.assertEqual(cluster.events(node, event), [])
 
 
 class RetryTest(unittest.TestCase):
