@@ -19,7 +19,8 @@ void SendTipsWithChunk(ReplicaContext& context, EraTable& eras, const Raft& raft
   if (slot == nullptr || !raft.leads()) return;
   for (const Progress& peer : raft.leadership()->peers) {
     if (peer.chunk_read == chunk.id)
-      eras.Run(context, *slot, [&](Era& era, EraContext& in) { era.SendTips(in, peer.node); });
+      eras.Run(context, *slot,
+               [&](Era& era, EraContext& in) { era.core().schedule.SendTips(in, peer.node); });
   }
 }
 
@@ -743,6 +744,8 @@ std::string Replica::Render() const {
                                  " requests=", forwarding_.size());
   if (stopped_) absl::StrAppend(&out, " STOPPED ", NameOf(*stopped_));
   for (const auto& [id, raft] : groups()) absl::StrAppend(&out, "\n  ", raft.Render());
+  for (const auto& [key, slot] : modes_.eras().slots())
+    absl::StrAppend(&out, "\n  g", key.first.value(), " ", slot.era.Render());
   return out;
 }
 

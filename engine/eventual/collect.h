@@ -6,7 +6,7 @@
 //   state of the one log: replicas that have merged and applied the same hold the same bytes.
 // Why not "every member has the tombstone": an older write of a third origin may still be on its way and bring back what
 //   was deleted.
-// `needs` also covers every refresh that was made without these entries (Era::PastRefreshes).
+// `needs` also covers every refresh that was made without these entries (TombstoneCollector::PastRefreshes).
 // Model: `Release{era, upto}` says that one majority of those that vote durably holds all of `upto`, of every origin. So
 //   logs may drop entries up to there, be it that a member lacks them: it is sent a state that stands for them.
 // Why one majority for all of it: entries of one origin that stand with two members, and of another one with other two, are

@@ -1,337 +1,434 @@
 #include "engine/eventual/era.h"
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
-#include "engine/eventual/merge_limit.h"
+#include "absl/strings/str_cat.h"
+#include "engine/base/match.h"
+#include "engine/eventual/divergence.h"
+#include "engine/eventual/era_members.h"
+#include "engine/eventual/own_entries.h"
+#include "engine/eventual/report_builder.h"
+#include "engine/eventual/switch_progress.h"
 
 namespace quorate {
 
+// ---- life cycle ------------------------------------------------------------------------------------------------
+
 Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
-         Stamp promised, bool based)
-    : self_(self), own_(own), era_(era), based_(based) {
+         Stamp promised, bool has_state) {
+  core_.self = self;
+  core_.era = era;
   Stamp last = promised;
+  VersionVector replay_to;
   for (const RecoveredOrigin& origin : found) {
     if (origin.era != era) continue;
-    logs_.emplace(origin.origin, OriginLog(origin.dropped, origin.last, origin.merged));
-    if (origin.skipped) logs_.at(origin.origin).MarkSkipped();
-    merging_[origin.origin] = origin.merged;
-    lag_.Reset(origin.origin, origin.last);
-    if (origin.is_adopted) adopted_.insert(origin.origin);
-    have_.Raise(origin.origin, origin.last.seq);
+    OriginLog log(origin.dropped, origin.last, origin.merged);
+    if (origin.skipped) log.MarkSkipped();
+    core_.logs.Recover(origin.origin, std::move(log));
+    core_.feed.Restart(origin.origin, origin.merged);
+    core_.lag.Reset(origin.origin, origin.last);
+    if (origin.is_adopted) core_.branches.RecoverAdoption(origin.origin);
+    // As in `LocalState::Open`.
+    if (!origin.is_adopted || !origin.skipped) replay_to.Raise(origin.origin, origin.last.seq);
     last = std::max(last, origin.last.stamp);
-    // As after `Adopt`. Otherwise the node would be silent, and a leader with the other branch would never yield.
-    if (!origin.is_adopted || !origin.skipped) at_boot_.Raise(origin.origin, origin.last.seq);
   }
-  logs_.try_emplace(own_);
-  clock_ = HybridClock(last, promised);
-  deleted_ = last;  // maybe: what the entries hold is not known yet
-  if (era_ > 0) deleted_ = std::max(deleted_, Stamp(1));  // nor what former eras have left behind
+  core_.logs.SetOwn(own);
+  core_.state = LocalState(has_state ? LocalState::Stage::kReplaying : LocalState::Stage::kNoState,
+                           std::move(replay_to));
+  core_.clock = HybridClock(last, promised);
+  core_.removable.OnUnknownEntries(last);
+  if (era > 0) core_.removable.OnUnknownEntries(Stamp(1));  // former eras may have left tombstones
 }
 
 void Era::Start(EraContext& context) {
-  SyncPeers(context);
-  ready_ = based_ && merged().Covers(at_boot_);
-  context.out.needs_state = based_ && Lacks();
+  OnMembers(context);
+  core_.state.CheckReplay(core_.logs);
+  context.out.needs_state = core_.state.has_state() && core_.logs.HasGap();
 }
 
 void Era::Begin(EraContext& context, const VersionVector& merged) {
-  if (!based_) {
-    based_ = true;
-    at_boot_ = {};
-    for (const OriginAt& at : have_.origins()) {  // as in the constructor
-      if (!AwaitsBranch(at.origin)) at_boot_.Raise(at.origin, at.seq);
+  if (!core_.state.has_state()) {
+    core_.state.Open(core_.logs, core_.branches);
+    writes_.OnStateOpened(context);
+  }
+  core_.state.ClearDiverged();
+  core_.logs.OnStateReplaced(context, merged);
+  core_.feed.Rewind(core_.logs);
+  core_.gate.Cancel();
+  trimmer_.CancelFlush();
+  core_.state.CheckReplay(core_.logs);
+}
+
+void Era::DiscardState(EraContext& context) {
+  writes_.OnStateDiscarded(context);
+  reads_.RefuseAll(context, EraRefusal::kNotReady);
+  core_.state.Discard();
+  for (auto& [origin, log] : core_.logs.all()) log.OnMapReplaced(OriginSeq());
+  core_.feed.Rewind(core_.logs);
+  core_.gate.Cancel();
+  trimmer_.CancelFlush();
+}
+
+void Era::Abandon(EraContext& context, EraRefusal refusal) {
+  writes_.Abandon(context, core_, refusal);
+  reads_.RefuseAll(context, refusal);
+  core_.gate.Cancel();
+}
+
+// This order is the order of the step's messages.
+void Era::Finish(EraContext& context) {
+  core_.state.CheckReplay(core_.logs);
+  if (core_.members_epoch != context.members_epoch && MayReportEpoch(context, core_, writes_)) {
+    core_.members_epoch = context.members_epoch;
+    core_.schedule.RequestAll();
+  }
+  FollowOwnOrigin(context);
+  writes_.StartQueued(context, core_);
+  core_.feed.StartMerges(context, core_.logs, core_.state);
+  writes_.Acknowledge(context, core_);
+  core_.fence.FollowReadTime(context);
+  reads_.Serve(context, core_);
+  if (core_.fence.is_fenced() && core_.fence.SetDrain(SwitchProgress(core_, writes_).OwnDrain()))
+    core_.schedule.RequestAll();
+  for (const PeerReport& peer : core_.reports.peers()) {
+    if (!peer.is_up) continue;
+    sender_.Send(context, core_, peer);
+    SendReportIfDue(context, core_, writes_, peer);
+    receiver_.SendPull(context, core_, peer.node);
+  }
+  receiver_.ArmTimer(context, core_);
+  collector_.ArmTimer(context, core_);
+
+  CheckInvariants(core_);
+  writes_.CheckInvariants(core_);
+  reads_.CheckInvariants(core_);
+}
+
+// Writes in flight are numbered in the former origin's log, so they end first.
+void Era::FollowOwnOrigin(const EraContext& context) {
+  const OriginId own = context.own.value_or(OriginId());
+  if (own == OriginId() || own == core_.logs.own() || writes_.has_started()) return;
+  core_.logs.SetOwn(own);
+  core_.branches.OnNewOrigin();
+  for (const PeerReport& peer : core_.reports.peers()) {
+    PushWindow& window = sender_.window(peer.node);
+    // A peer that holds more of it is noticed in its next report.
+    if (peer.have.Of(own) > core_.logs.have().Of(own)) {
+      core_.reports.Forget(peer.node);
+      window.OnPeerHoldsLess();
     }
-    if (!context.verified) sure_by_ = context.now + context.options.clock.bound;
+    window.OnNewLog(peer.have.Of(own));
   }
-  spoiled_ = false;
-  for (auto& [origin, log] : logs_) {
-    const bool lacked = log.lacks();
-    log.OnMapReplaced(merged.Of(origin));
-    merging_[origin] = merged.Of(origin);
-    if (log.lacks()) context.out.needs_state = true;
-    // From this write on the store knows that it lacks nothing.
-    if (lacked && !log.lacks()) context.out.drops.push_back({origin, log.dropped()});
+  core_.schedule.RequestAll();
+}
+
+// ---- clients, peers and timers ---------------------------------------------------------------------------------
+
+void Era::OnWrite(EraContext& context, EraWrite write) {
+  const EraRefusal refusal = OwnWrites::CheckAdmission(context, core_, write, pending());
+  if (refusal != EraRefusal::kNone) return Refuse(context, write.request, refusal);
+  writes_.Enqueue(context, core_, std::move(write));
+}
+
+void Era::OnRead(EraContext& context, EraRead read) {
+  const EraRefusal refusal = EraReads::CheckAdmission(context, core_, pending());
+  if (refusal != EraRefusal::kNone) return Refuse(context, read.request, refusal);
+  reads_.Add(std::move(read));
+}
+
+void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message) {
+  const PeerReport* const peer = core_.reports.Find(from);
+  if (peer == nullptr) {
+    ++context.out.malformed;
+    return;
   }
-  for (auto& [origin, spread] : spread_) spread.flushed = OriginPlace();
-  waiting_for_merge_.reset();
-  ready_ = ready_ || this->merged().Covers(at_boot_);
+  std::visit(Match{
+                 [&](const EraEntries& m) { receiver_.OnEntries(context, core_, from, m); },
+                 [&](const EraHave& m) { OnReport(context, *peer, m); },
+                 [&](const EraPull& m) { sender_.OnPull(core_, from, m); },
+                 [&](const EraAsk& m) { core_.schedule.OnAsk(from, m); },
+                 [&](const EraEnded&) {
+                   const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting();
+                   if (waiting && !core_.logs.have().Covers(waiting->needs))
+                     context.out.needs_state = true;
+                   SOMETIMES(context.out.needs_state, "absentee.stopped_before_the_fence");
+                 },
+             },
+             message);
 }
 
-VersionVector Era::durable() const {
-  VersionVector vector;
-  for (const auto& [origin, log] : logs_) {
-    if (!log.has_skipped()) vector.Raise(origin, log.durable());
+// `peer` changes as the report is recorded.
+void Era::OnReport(EraContext& context, const PeerReport& peer, const EraHave& report) {
+  const NodeId from = peer.node;
+  const OriginId own = core_.logs.own();
+  const bool has_adopted = report.adoptions > peer.adoptions;
+  const PeerReports::Screening screening =
+      core_.reports.Screen(context, core_.logs, core_.state.replay_to().Of(own), from, report);
+  if (screening == PeerReports::Screening::kIgnored) return;
+  if (screening == PeerReports::Screening::kHoldsLess) sender_.window(from).OnPeerHoldsLess();
+  if (has_adopted) core_.branches.forks().RemovePeer(from);
+  for (const OriginTip& tip : report.tips) {
+    core_.reports.RecordTip(from, tip, own);
+    if (!core_.logs.all().contains(tip.origin)) continue;
+    core_.branches.CompareTip(context, core_.logs, core_.schedule, from, tip);
+    if (tip.is_adopted) CheckGate(context);
   }
-  return vector;
-}
+  core_.lag.OnHave(from, report);
+  // A peer can hold more of the own log only if this node's disk has lost entries.
+  if (report.have.Of(own) > core_.logs.have().Of(own))
+    return core_.branches.OnOwnEntriesLost(context, own);
 
-bool Era::Lacks() const {
-  return std::any_of(logs_.begin(), logs_.end(),
-                     [](const auto& one) { return one.second.lacks(); });
-}
-
-Era::Goes Era::GoesOnBehind(const VersionVector& state) const {
-  for (const OriginAt& at : state.origins()) {
-    const auto log = logs_.find(at.origin);
-    if (log == logs_.end() || log->second.durable() < at.seq) return Goes::kNotYet;
+  const OriginSeq held_before = peer.have.Of(own);
+  core_.reports.Record(from, report);
+  SOMETIMES(report.fence != Index() && report.fence < core_.fence.index(),
+            "mode.word_of_a_former_switch");
+  if (report.fence == peer.fence && core_.fence.AcceptEntriesOf(peer) &&
+      !core_.logs.have().Covers(peer.held_at_fence))
+    receiver_.Refetch(core_, peer);
+  if (report.still && core_.branches.forks().empty()) {
+    const RowsVerdict verdict = JudgeOwnRows(context, core_, report);
+    if (verdict == RowsVerdict::kOutvoted) OnDiverged(context);
+    if (verdict == RowsVerdict::kConfirmed) context.out.confirmed = true;
   }
-  // What is not kept any more here every member holds, or a majority: a later state has it.
-  const bool covers = std::all_of(logs_.begin(), logs_.end(), [&](const auto& one) {
-    return one.second.dropped().seq <= state.Of(one.first);
-  });
-  return covers ? Goes::kYes : Goes::kTooOld;
+  sender_.window(from).OnReport(context.options, context.now,
+                                {held_before, peer.have.Of(own), report.gap});
+  reads_.OnReport(context, core_, from, report);
 }
 
-VersionVector Era::merged() const {
-  VersionVector vector;
-  for (const auto& [origin, log] : logs_) vector.Raise(origin, log.merged());
-  return vector;
+// Clients are told to try another node. What was written here stays in the log.
+void Era::OnDiverged(EraContext& context) {
+  if (core_.state.has_diverged()) return;
+  SOMETIMES(true, "era.rows_differ_from_most");
+  core_.state.MarkDiverged();
+  context.out.needs_state = true;
+  core_.schedule.RequestAll();
+  writes_.RefuseQueued(context, EraRefusal::kNotReady);
+  reads_.RefuseAll(context, EraRefusal::kNotReady);
 }
 
-Digest Era::StateDigest() const {
-  Digest digest = Chain(have_.digest(), merged().digest().value);
-  digest = Chain(digest, clock_.last().value());
-  digest = Chain(digest, preparing_);
-  return Chain(digest, pending());
+void Era::OnLinkUp(EraContext& context, NodeId node) {
+  const PeerReport* const peer = core_.reports.Find(node);
+  if (peer == nullptr) return;
+  core_.reports.OnLinkUp(node);
+  core_.schedule.OnLinkUp(context, node);
+  sender_.window(node).OnLinkUp(context.options, peer->have.Of(core_.logs.own()));
+  receiver_.OnLinkUp(node);
 }
 
-MonoTime Era::NextWakeup() const {
-  MonoTime at = std::min({look_at_, collect_at_, date_at_});
-  if (!deadlines_.empty()) at = std::min(at, deadlines_.begin()->first);
-  for (const EraWrite& write : early_) at = std::min(at, write.deadline);
-  if (!read_deadlines_.empty()) at = std::min(at, read_deadlines_.begin()->first);
-  if (round_) at = std::min(at, round_->ask_again_at);
-  for (const Peer& peer : peers_) {
-    if (!peer.up) continue;
-    at = std::min(at, peer.resend_at);
-    if (Speaks()) at = std::min(at, peer.notice_at);
-  }
-  return at;
+void Era::OnLinkDown(NodeId node) {
+  if (core_.reports.Find(node) == nullptr) return;
+  core_.reports.OnLinkDown(node);
+  sender_.OnLinkDown(node);
 }
 
-Era::Peer* Era::Find(NodeId node) {
-  const auto peer =
-      std::find_if(peers_.begin(), peers_.end(), [&](const Peer& one) { return one.node == node; });
-  return peer == peers_.end() ? nullptr : &*peer;
+void Era::OnTimer(EraContext& context) {
+  receiver_.OnTimer(context, core_);
+  if (!collector_.TakeTimer(context.now) || core_.logs.HasGap()) return;
+  if (TombstoneCollector::NeedsPromise(context, core_)) AppendPromise(context, core_, writes_);
+  trimmer_.FollowMembers(core_);
+  collector_.Plan(context, core_, trimmer_, writes_);
+  trimmer_.TrimByCount(context, core_);
 }
 
-void Era::SyncPeers(const EraContext& context) {
-  std::vector<Peer> peers;
-  for (const NodeId member : context.members) {
-    if (member == self_) continue;
-    if (Peer* known = Find(member); known != nullptr) {
-      peers.push_back(std::move(*known));
-    } else {
-      peers.emplace_back().node = member;
-    }
-  }
-  peers_ = std::move(peers);
-}
+// ---- the stores ------------------------------------------------------------------------------------------------
 
-// Who comes or goes serves nobody: it may not hear how the era goes on.
-void Era::OnMembers(EraContext& context) {
-  SyncPeers(context);
-  if (!Contains(context.voters, self_)) RefuseReads(context, EraRefusal::kNoVoter);
+void Era::OnPrepared(EraContext& context, Stamp stamp, Payload writes, Payload reply) {
+  const OriginId own = core_.logs.own();
+  writes_.OnPrepared(stamp, Next(core_.logs.have().Of(own)), std::move(reply));
+  const OriginEntry entry{stamp, std::move(writes)};
+  EventualWrites decoded;
+  const bool is_well_formed = DecodeWrites(entry.payload.bytes(), decoded);
+  INVARIANT(is_well_formed);
+  core_.removable.OnEntry(stamp, decoded);
+  AppendToLog(context, core_, own, std::span(&entry, 1));
 }
-
-// Others rely on it: who does not vote any more finishes what it has begun to write first.
-void Era::FollowMembers(const EraContext& context) {
-  if (goes_by_ == context.members_epoch) return;
-  if (preparing_ > 0 && !Contains(context.voters, self_)) return;
-  // Of who does not write any more, it says all that it holds.
-  const bool is_written = std::all_of(logs_.begin(), logs_.end(), [&](const auto& one) {
-    return IsWriter(context, one.first) || one.second.durable() == one.second.last().seq;
-  });
-  if (!is_written) return;
-  goes_by_ = context.members_epoch;
-  for (Peer& peer : peers_) peer.tell = true;
-}
-
-std::optional<VersionVector> Era::HeldBy(const NodeSet& nodes, std::uint64_t members_epoch) const {
-  VersionVector held;
-  for (const NodeId node : nodes) {
-    const auto peer = std::find_if(peers_.begin(), peers_.end(),
-                                   [&](const Peer& one) { return one.node == node; });
-    // The epoch alone cannot tell a silent peer from one that has reported in epoch 0.
-    if (node != self_ && (peer == peers_.end() || !lag_.HasHeard(node))) return std::nullopt;
-    const std::uint64_t goes_by = node == self_ ? goes_by_ : peer->members;
-    if (goes_by != members_epoch) return std::nullopt;
-    held.Join(node == self_ ? durable() : peer->have);
-  }
-  return held;
-}
-
-NodeSet Era::Lacking(const NodeSet& of, const VersionVector& entries) const {
-  NodeSet lacking;
-  for (const NodeId node : of) {
-    const auto peer = std::find_if(peers_.begin(), peers_.end(),
-                                   [&](const Peer& one) { return one.node == node; });
-    const bool holds = node == self_ ? durable().Covers(entries)
-                                     : peer != peers_.end() && peer->have.Covers(entries);
-    if (!holds) Insert(lacking, node);
-  }
-  return lacking;
-}
-
-// ---- disk and map ----------------------------------------------------------------------------------------
 
 void Era::OnPersisted(PersistSeq upto) {
-  bool risen = false;
-  for (auto& [origin, log] : logs_) {
-    const OriginSeq before = log.durable();
-    log.OnPersisted(upto);
-    risen = risen || log.durable() > before;
-  }
-  if (!risen) return;
-  for (Peer& peer : peers_) {
-    if (peer.acknowledge == PersistSeq()) continue;
-    peer.tell = true;
-    if (peer.acknowledge <= upto) peer.acknowledge = PersistSeq();
-  }
+  if (core_.logs.OnPersisted(upto)) core_.schedule.OnPersisted(upto);
 }
 
 void Era::OnMerged(EraContext& context, OriginId origin, OriginSeq upto, Digest rows) {
-  OriginLog& log = logs_.at(origin);
-  rows_ = rows;
+  OriginLog& log = core_.logs.at(origin);
+  core_.state.SetRows(rows);
   log.OnMerged(upto);
   log.TrimCache(context.options.cache_entries, context.options.cache_bytes, log.merged());
-  CheckWaiting(context);
-  if (ready_) return;
-  ready_ = based_ && merged().Covers(at_boot_);
-  if (!ready_) return;
-  for (Peer& peer : peers_) peer.tell = true;
+  CheckGate(context);
+  if (core_.state.CheckReplay(core_.logs)) core_.schedule.RequestAll();
 }
 
 void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& before,
                     const std::vector<OriginEntry>& entries) {
-  const auto reading = reading_.find(origin);
-  if (reading == reading_.end() || reading->second != Next(before.seq)) return;
-  reading_.erase(reading);
-  if (entries.empty()) return;
-  if (based_ && merging_[origin] == before.seq) {
-    SOMETIMES(!ready_, "era.replayed");
-    const auto batch = PrefixWithinKeys(entries, context.options.max_entries);
-    merge_sizes_[origin] = batch.size();
-    EmitMerge(context, origin, Next(before.seq), batch);
+  if (!core_.feed.EndRead(origin, before.seq) || entries.empty()) return;
+  core_.feed.MergeRead(context, core_.logs, core_.state, {origin, before.seq}, entries);
+  sender_.OnLogRead(context, core_, origin, before, entries);
+}
+
+void Era::NoteRows(std::optional<Digest> rows, Index applied) {
+  if (applied != core_.state.applied()) core_.schedule.RequestAll();
+  core_.state.SetRows(rows);
+  core_.state.SetApplied(applied);
+}
+
+// ---- Raft and repairs ------------------------------------------------------------------------------------------
+
+void Era::OnMembers(EraContext& context) {
+  NodeSet peers = context.members;
+  Remove(peers, core_.self);
+  core_.reports.SetPeers(peers);
+  core_.schedule.SetPeers(peers);
+  sender_.SetPeers(peers);
+  receiver_.SetPeers(peers);
+  // A node that is joining or leaving may not hear how the era continues.
+  if (!Contains(context.voters, core_.self)) reads_.RefuseAll(context, EraRefusal::kNoVoter);
+}
+
+void Era::OnSwitch(const SwitchFence::Status& status) {
+  SwitchFence& fence = core_.fence;
+  const bool was_fenced = fence.is_fenced();
+  const bool has_changed = fence.Follow(status);
+  if (fence.is_fenced() && !fence.absent().empty()) {
+    core_.state.SetWanted({});  // an absentee may have sent that snapshot
+    // An absentee's branch returns as late writes.
+    for (const NodeId node : fence.absent()) core_.branches.forks().RemovePeer(node);
   }
-  // After a gap only the number is known, and a peer needs the digest.
-  if (before.seq > OriginSeq() && before.stamp == Stamp()) return;
-  for (Peer& peer : peers_) {
-    if (!peer.up) continue;
-    // The peer would report the fork too, but the log may be compacted past it before these entries arrive.
-    const auto tip = peer.tips.find(origin);
-    if (tip != peer.tips.end() && tip->second.last.seq == before.seq && tip->second.last != before)
-      OnFork(context, peer, origin);
-    const auto pull = peer.pulls.find(origin);
-    const bool pulled = pull != peer.pulls.end() && pull->second == before.seq;
-    const bool pushed = origin == own_ && peer.sent == before.seq;
-    if (!pulled && !pushed) continue;
-    if (pulled) peer.pulls.erase(pull);
-    const OriginSeq last(before.seq.value() + entries.size());
-    if (pushed) {
-      peer.sent = last;
-      if (peer.resend_at == kNever) peer.resend_at = context.now + peer.resend_after;
+  if (!has_changed) return;
+  SOMETIMES(!was_fenced && fence.is_fenced() && writes_.AwaitsPeers(),
+            "mode.write_in_flight_at_the_fence");
+  const VersionVector& have = core_.logs.have();
+  if (fence.is_fenced() && !fence.is_draining()) {
+    for (const PeerReport& peer : core_.reports.peers()) {
+      if (fence.AcceptEntriesOf(peer) && !have.Covers(peer.held_at_fence))
+        receiver_.Refetch(core_, peer);
     }
-    const OriginLog& log = logs_.at(origin);
-    const bool oldest = pulled && before == log.dropped();
-    context.out.tells.push_back({.to = peer.node,
-                                 .after = log.WriteOf(last),
-                                 .message = EraEntries{origin, before, entries, oldest}});
+    return;
+  }
+  // The entries that were fetched for a cut did not move the clock. After an abort they count.
+  if (!fence.is_fenced()) {
+    for (const auto& [origin, log] : core_.logs.all()) core_.clock.Witness(log.last().stamp);
+  }
+  if (fence.is_draining() && have.Covers(fence.cut())) return;
+  // The fence has refused entries.
+  for (const PeerReport& peer : core_.reports.peers()) receiver_.Refetch(core_, peer);
+}
+
+void Era::OnEntryWaits(EraContext& context, Index index, const GatedEntry& entry) {
+  std::visit(Match{
+                 [&](const Collect& collect) {
+                   collector_.OnCollect(collect);
+                   core_.gate.Hold({index, collect.needs, collect.upto, !collect.end.is_all()});
+                 },
+                 [&](const Release& release) {
+                   core_.gate.Hold({index, release.upto});
+                 },
+                 [&](const EndOfEra& end) {
+                   core_.fence.OnComplete();
+                   core_.gate.Hold({.index = index, .needs = end.cut, .rows = end.rows});
+                 },
+             },
+             entry);
+  CheckGate(context);
+  SOMETIMES(std::holds_alternative<Collect>(entry) && core_.gate.waiting(),
+            "era.collect_waited_for_merge");
+}
+
+void Era::CheckGate(EraContext& context) {
+  switch (core_.gate.Check(core_.logs, core_.reports, core_.branches, core_.state)) {
+    case ApplyGate::Verdict::kWait:
+      return;
+    case ApplyGate::Verdict::kDiverged:
+      return OnDiverged(context);
+    case ApplyGate::Verdict::kApply:
+      return collector_.OnPassed(core_.gate.Pass(context), core_.fence);
   }
 }
 
-void Era::Read(EraContext& context, OriginId origin, OriginSeq first) {
-  if (reading_.contains(origin)) return;
-  const OriginLog& log = logs_.at(origin);
-  std::size_t count = context.options.max_entries;
-  // What does not fit into the merge would have to be read again.
-  if (merge_sizes_.contains(origin) && first == Next(merging_[origin]))
-    count = std::min(count, 2 * merge_sizes_[origin]);
-  const OriginSeq last(std::min(log.last().seq.value(), first.value() + count - 1));
-  reading_[origin] = first;
-  context.out.reads.push_back({origin, first, last});
+void Era::Want(const VersionVector& entries) {
+  core_.state.SetWanted(entries);
+  for (const PeerReport& peer : core_.reports.peers()) receiver_.Refetch(core_, peer);
 }
 
-// One merge of an origin is out at a time: what comes meanwhile makes the next one larger.
-void Era::MergeDue(EraContext& context) {
-  for (auto& [origin, log] : logs_) {
-    if (!based_ || log.lacks()) {  // until then they are on the disk only
-      log.TrimCache(context.options.cache_entries, context.options.cache_bytes, log.durable());
-      continue;
-    }
-    const OriginSeq handed = merging_[origin];
-    if (handed != log.merged() || handed == log.last().seq) continue;
-    const OriginSeq first = Next(handed);
-    if (!log.IsCached(first)) {
-      Read(context, origin, first);
-      continue;
-    }
-    std::vector<OriginEntry> entries;
-    std::size_t bytes = 0;
-    std::uint64_t keys = 0;
-    for (OriginSeq at = first; at <= log.last().seq; at = Next(at)) {
-      keys += KeyCountOf(log.At(at));
-      if ((at > first && keys > context.options.max_entries) || bytes >= context.options.max_bytes)
-        break;
-      entries.push_back(log.At(at));
-      bytes += CostOf(entries.back());
-    }
-    EmitMerge(context, origin, first, entries);
-  }
+bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) {
+  REQUIRE(origin != core_.logs.own() && place.seq > OriginSeq());
+  const OriginLog& log = core_.logs.at(origin);
+  const OriginLog& own = core_.logs.own_log();
+  // The next state has to show what this one does, which then includes the republished writes.
+  const bool is_merging =
+      core_.state.has_state() && (core_.feed.IsMerging(core_.logs, origin) ||
+                                  (!own.lacks() && own.merged() != own.last().seq));
+  if (is_merging || log.durable() != log.last().seq || own.durable() != own.last().seq)
+    return false;
+  core_.logs.Replace(origin, place);
+  core_.clock.Witness(place.stamp);
+  core_.lag.Reset(origin, place);
+  core_.reports.ForgetTips(origin);
+  for (const PeerReport& peer : core_.reports.peers()) core_.schedule.IncludeTips(peer.node);
+  core_.schedule.RequestAll();
+  core_.branches.OnAdopted(core_.logs, origin);
+  core_.state.OnBranchAdopted(origin);
+  core_.feed.Restart(origin, OriginSeq());
+  core_.gate.OnBranchAdopted(origin);
+  sender_.OnBranchAdopted(origin);
+  trimmer_.OnBranchAdopted(origin);
+  context.out.adoptions.push_back({origin, place});
+  context.out.needs_state = true;
+  return true;
 }
 
-void Era::EmitMerge(EraContext& context, OriginId origin, OriginSeq first,
-                    std::span<const OriginEntry> entries) {
-  const OriginSeq last(first.value() + entries.size() - 1);
-  merging_[origin] = last;
-  context.out.merges.push_back({.origin = origin,
-                                .first = first,
-                                .entries = {entries.begin(), entries.end()},
-                                .after = logs_.at(origin).WriteOf(last)});
+// ---- queries ---------------------------------------------------------------------------------------------------
+
+MonoTime Era::NextWakeup() const {
+  MonoTime at = std::min(
+      {writes_.NextWakeup(), reads_.NextWakeup(), receiver_.NextWakeup(), collector_.NextWakeup()});
+  for (const PeerReport& peer : core_.reports.peers()) {
+    if (!peer.is_up) continue;
+    at = std::min(at, sender_.window(peer.node).resend_at());
+    if (core_.state.MayReport()) at = std::min(at, core_.schedule.NextAt(peer.node));
+  }
+  return at;
 }
 
-// ---- each step ---------------------------------------------------------------------------------------------
-
-void Era::OnTimer(EraContext& context) {
-  LookForMissing(context);
-  LookWhatMayGo(context);
+// Recorded test cases store this value.
+Digest Era::StateDigest() const {
+  Digest digest = Chain(core_.logs.have().digest(), core_.logs.merged().digest().value);
+  digest = Chain(digest, core_.clock.last().value());
+  digest = Chain(digest, writes_.preparing());
+  return Chain(digest, pending());
 }
 
-void Era::Finish(EraContext& context) {
-  if (!ready_) ready_ = based_ && merged().Covers(at_boot_);
-  FollowMembers(context);
-  FollowOwnOrigin(context);
-  if (!early_.empty()) TakeEarly(context);
-  MergeDue(context);
-  ResolveHeld(context);
-  // A fenced node hides no further keys until it knows how the switch ends: the next era might still show them.
-  if (fence_ == Index() && !context.only_wanted) read_date_ms_ = context.read_time_ms;
-  if (!reads_.empty() || round_) ServeReads(context);
-  if (fence_ != Index()) TellOfFence();
-  for (Peer& peer : peers_) {
-    if (!peer.up) continue;
-    Push(context, peer);
-    ServePulls(context, peer);
-    Notify(context, peer);
-    // Who waits for a state that is to stand for what it lacks needs what lies behind it, too.
-    const bool may_ask = Speaks() || Lacks() || !have_.Covers(wanted_);
-    if (!may_ask || !std::exchange(peer.ask, false)) continue;
-    peer.asked = true;
-    context.out.tells.push_back(
-        {.to = peer.node, .after = PersistSeq(), .message = EraPull{have_}});
+// Leaves out what has its usual value.
+std::string Era::Render() const {
+  std::string out =
+      absl::StrCat("era=", core_.era, " ", NameOf(core_.state.stage()),
+                   core_.state.has_diverged() ? " diverged " : " ", NameOf(core_.fence.phase()));
+  const auto add = [&out](const char* name, const VersionVector& value,
+                          const VersionVector& usual) {
+    if (value != usual) absl::StrAppend(&out, " ", name, "=", quorate::Render(value));
+  };
+  const VersionVector& have = core_.logs.have();
+  VersionVector compacted;
+  for (const auto& [origin, log] : core_.logs.all()) compacted.Raise(origin, log.dropped().seq);
+  add("cut", core_.fence.cut(), {});
+  absl::StrAppend(&out, " have=", quorate::Render(have));
+  add("durable", core_.logs.durable(), have);
+  add("merged", core_.logs.merged(), have);
+  add("released", core_.gate.released(), {});
+  add("compacted", compacted, {});
+  if (!core_.branches.forks().empty()) absl::StrAppend(&out, " forked");
+  if (writes_.pending() > 0) absl::StrAppend(&out, " writes=", writes_.pending());
+  if (reads_.pending() > 0) absl::StrAppend(&out, " reads=", reads_.pending());
+  if (const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting())
+    absl::StrAppend(&out, " waiting=", waiting->index.value());
+  if (core_.removable.latest() > collector_.horizon()) absl::StrAppend(&out, " uncollected");
+  for (const PeerReport& peer : core_.reports.peers()) {
+    absl::StrAppend(&out, " | n", peer.node.value(), " ",
+                    peer.is_up ? sender_.window(peer.node).Render() : "down",
+                    " have=", quorate::Render(peer.have));
+    if (core_.fence.is_fenced() && peer.fence == core_.fence.index())
+      absl::StrAppend(&out, peer.drained_at ? " drained" : " closed");
   }
-  if (!LacksWhatPeersHave()) {
-    look_at_ = kNever;  // whoever has everything sleeps
-  } else if (look_at_ == kNever) {
-    look_at_ = context.now + context.options.notice * 2;
-    looked_ = have_;
-  }
-  const MonoTime waste_since = based_ ? WasteSince(context) : kNever;
-  if (waste_since == kNever) {
-    collect_at_ = kNever;
-  } else {
-    collect_at_ = std::min(collect_at_, waste_since + context.options.collect_every);
-  }
+  return out;
 }
 
 }  // namespace quorate

@@ -1,113 +1,139 @@
-// Reads of an eventual era: a local one waits for what its client has seen, a quorum read besides for all that a majority
-// held when it came in. Nothing is read from others: what is missing here comes as entries, in order.
-#include <algorithm>
+#include "engine/eventual/era_reads.h"
 
-#include "engine/eventual/era.h"
+#include <algorithm>
 
 namespace quorate {
 
-void Era::OnRead(EraContext& context, EraRead read) {
-  if (!ready_ || spoiled_) return Refuse(context, read.request, EraRefusal::kNotReady);
+EraRefusal EraReads::CheckAdmission(const EraContext& context, const EraCore& core,
+                                    std::size_t pending) {
+  if (!core.state.MayServe()) return EraRefusal::kNotReady;
   // Restarted while fenced, the node does not know which keys it had hidden.
-  if (fence_ != Index() && read_date_ms_ == 0 &&
+  if (core.fence.is_fenced() && core.fence.read_time_ms() == 0 &&
       IsOver(context.next_expiry_ms, context.read_time_ms))
-    return Refuse(context, read.request, EraRefusal::kSwitching);
-  if (pending() >= context.options.max_pending)
-    return Refuse(context, read.request, EraRefusal::kBusy);
+    return EraRefusal::kSwitching;
+  return pending >= context.options.max_pending ? EraRefusal::kBusy : EraRefusal::kNone;
+}
+
+void EraReads::Add(EraRead read) {
   const RequestId request = read.request;
-  read_deadlines_.emplace(read.deadline, request);
+  deadlines_.emplace(read.deadline, request);
   waiting_.push_back(request);
-  const bool asks = read.level == ReadLevel::kQuorum;
-  const bool is_new =
-      reads_.emplace(request, Reading{.read = std::move(read), .asks = asks}).second;
+  const Stage stage = read.level == ReadLevel::kQuorum ? Stage::kAwaitsQuorum : Stage::kAwaitsMerge;
+  const bool is_new = reads_.emplace(request, Read{std::move(read), stage}).second;
   REQUIRE(is_new);
 }
 
-bool Era::OnAnswered(RequestId request) {
-  if (!reads_.contains(request)) return false;
-  EndRead(request);
-  return true;
+void EraReads::OnReport(const EraContext& context, const EraCore& core, NodeId from,
+                        const EraHave& report) {
+  if (!round_ || report.round != round_->number || Contains(round_->replied, from)) return;
+  // A peer with a later configuration may be of no majority that counts any more.
+  if (report.members > context.members_epoch) return;
+  Insert(round_->replied, from);
+  round_->held.Join(report.have);
+  CheckQuorum(context, core.self, *round_);
 }
 
-void Era::EndRead(RequestId request) {
-  const auto at = reads_.find(request);
-  read_deadlines_.erase({at->second.read.deadline, request});
-  reads_.erase(at);
-}
-
-void Era::RefuseReads(EraContext& context, EraRefusal refusal) {
-  for (const auto& each : reads_) Refuse(context, each.first, refusal);
-  reads_.clear();
-  read_deadlines_.clear();
-  waiting_.clear();
-  round_.reset();
-}
-
-// Reads that come in while a question is out wait for the next one: its answers may be older than they are.
-void Era::StartRound(EraContext& context) {
-  if (round_) return;
-  Round round{.number = rounds_ + 1, .answered = {}, .held = {}, .reads = {}};
-  for (const RequestId request : waiting_) {
-    const auto found = reads_.find(request);
-    if (found != reads_.end() && found->second.asks) round.reads.push_back(request);
-  }
-  if (round.reads.empty()) return;
-  round.held = durable();
-  // That omits an adopted log until the state has it, even the entries before the fork.
-  for (const OriginId origin : adopted_) round.held.Raise(origin, logs_.at(origin).durable());
-  ++rounds_;
-  round_ = std::move(round);
-  AskPeers(context);
-  CheckRound(context);
-}
-
-void Era::AskPeers(EraContext& context) {
-  round_->ask_again_at = context.now + context.options.resend;
-  for (const Peer& peer : peers_) {
-    if (!peer.up || Contains(round_->answered, peer.node)) continue;
-    context.out.tells.push_back(
-        {.to = peer.node, .after = PersistSeq(), .message = EraAsk{round_->number}});
-  }
-}
-
-void Era::CheckRound(const EraContext& context) {
-  const auto told = std::count_if(context.voters.begin(), context.voters.end(), [&](NodeId voter) {
-    return voter == self_ || Contains(round_->answered, voter);
-  });
-  if (2 * static_cast<std::size_t>(told) <= context.voters.size()) return;
-  for (const RequestId request : round_->reads) {
-    const auto found = reads_.find(request);
-    if (found == reads_.end()) continue;  // its time was over
-    found->second.asks = false;
-    found->second.read.seen.Join(round_->held);
-  }
-  round_.reset();
-}
-
-void Era::ServeReads(EraContext& context) {
-  while (!read_deadlines_.empty() && read_deadlines_.begin()->first <= context.now) {
-    const RequestId request = read_deadlines_.begin()->second;
-    const Reading& reading = reads_.at(request);
-    const bool behind = !reading.asks && !reading.evaluated;
-    Refuse(context, request, behind ? EraRefusal::kBehind : EraRefusal::kTimeout);
-    EndRead(request);
+void EraReads::Serve(EraContext& context, const EraCore& core) {
+  if (reads_.empty() && !round_) return;
+  while (!deadlines_.empty() && deadlines_.begin()->first <= context.now) {
+    const RequestId request = deadlines_.begin()->second;
+    const bool is_behind = reads_.at(request).stage == Stage::kAwaitsMerge;
+    Refuse(context, request, is_behind ? EraRefusal::kBehind : EraRefusal::kTimeout);
+    Erase(request);
   }
   if (round_ && std::none_of(round_->reads.begin(), round_->reads.end(),
                              [&](RequestId request) { return reads_.contains(request); }))
     round_.reset();
-  if (round_ && round_->ask_again_at <= context.now) AskPeers(context);
-  StartRound(context);
+  if (round_ && round_->resend_at <= context.now) AskPeers(context, core, *round_);
+  // A read that arrives during a round waits for the next one: the replies may be older than the read.
+  if (!round_) StartRound(context, core);
   if (waiting_.empty()) return;
-  const VersionVector shown = merged();
+  const VersionVector merged = core.logs.merged();
   std::erase_if(waiting_, [&](RequestId request) {
     const auto found = reads_.find(request);
     if (found == reads_.end()) return true;
-    Reading& reading = found->second;
-    if (reading.asks || !shown.Covers(reading.read.seen)) return false;
-    reading.evaluated = true;
-    context.out.queries.push_back({request, std::move(reading.read.query), read_date_ms_});
+    Read& read = found->second;
+    INVARIANT(read.stage != Stage::kQueried);
+    if (read.stage == Stage::kAwaitsQuorum || !merged.Covers(read.asked.seen)) return false;
+    read.stage = Stage::kQueried;
+    context.out.queries.push_back(
+        {request, std::move(read.asked.query), core.fence.read_time_ms()});
     return true;
   });
+}
+
+bool EraReads::OnAnswered(RequestId request) {
+  if (!reads_.contains(request)) return false;
+  Erase(request);
+  return true;
+}
+
+void EraReads::RefuseAll(EraContext& context, EraRefusal refusal) {
+  for (const auto& [request, read] : reads_) Refuse(context, request, refusal);
+  reads_.clear();
+  deadlines_.clear();
+  waiting_.clear();
+  round_.reset();
+}
+
+MonoTime EraReads::NextWakeup() const {
+  const MonoTime at = deadlines_.empty() ? kNever : deadlines_.begin()->first;
+  return round_ ? std::min(at, round_->resend_at) : at;
+}
+
+void EraReads::CheckInvariants(const EraCore& core) const {
+  INVARIANT(deadlines_.size() == reads_.size());
+  INVARIANT(reads_.empty() || core.state.MayServe());
+  INVARIANT(!round_ || round_->number == rounds_);
+}
+
+void EraReads::StartRound(EraContext& context, const EraCore& core) {
+  Round round{.number = rounds_ + 1};
+  for (const RequestId request : waiting_) {
+    const auto found = reads_.find(request);
+    if (found != reads_.end() && found->second.stage == Stage::kAwaitsQuorum)
+      round.reads.push_back(request);
+  }
+  if (round.reads.empty()) return;
+  round.held = core.logs.durable();
+  // That omits an adopted log until the state has it, even the entries before the fork.
+  for (const OriginId origin : core.branches.adopted())
+    round.held.Raise(origin, core.logs.at(origin).durable());
+  ++rounds_;
+  AskPeers(context, core, round);
+  CheckQuorum(context, core.self, round_.emplace(std::move(round)));
+}
+
+void EraReads::AskPeers(EraContext& context, const EraCore& core, Round& round) {
+  round.resend_at = context.now + context.options.resend;
+  for (const PeerReport& peer : core.reports.peers()) {
+    if (!peer.is_up || Contains(round.replied, peer.node)) continue;
+    context.out.tells.push_back(
+        {.to = peer.node, .after = PersistSeq(), .message = EraAsk{round.number}});
+  }
+}
+
+// Ends the round, which is `round_`, if a majority has replied.
+void EraReads::CheckQuorum(const EraContext& context, NodeId self, const Round& round) {
+  const auto count = std::ranges::count_if(context.voters, [&](NodeId voter) {
+    return voter == self || Contains(round.replied, voter);
+  });
+  if (2 * static_cast<std::size_t>(count) <= context.voters.size()) return;
+  for (const RequestId request : round.reads) {
+    const auto found = reads_.find(request);
+    if (found == reads_.end()) continue;  // it has timed out
+    Read& read = found->second;
+    INVARIANT(read.stage == Stage::kAwaitsQuorum);
+    read.stage = Stage::kAwaitsMerge;
+    read.asked.seen.Join(round.held);
+  }
+  round_.reset();
+}
+
+void EraReads::Erase(RequestId request) {
+  const auto found = reads_.find(request);
+  deadlines_.erase({found->second.asked.deadline, request});
+  reads_.erase(found);
 }
 
 }  // namespace quorate

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "engine/eventual/era_members.h"
 #include "engine/raft/quorum.h"
 
 namespace quorate {
@@ -18,7 +19,7 @@ constexpr Duration kTimeToDrain = Milliseconds(500);
 
 bool AwaitsSnapshot(const Raft& raft, const Era* era) {
   return raft.incoming() || raft.needs_state() || raft.state_fault() != StateFault::kNone ||
-         (era != nullptr && era->spoiled());
+         (era != nullptr && era->state().has_diverged());
 }
 
 }  // namespace
@@ -173,7 +174,7 @@ void CatchUp::FollowFutureWrites(const Replica& replica, GroupId id, MonoTime no
   NodeSet ahead;
   if (era != nullptr && replica.clock().verified()) {
     const WallTime date = DateOfMillis(replica.clock().ReadTimeAt(now));
-    ahead = era->HoldersAfter({date.ns + replica.options().era.clock.bound.ns});
+    ahead = HoldersAfter(era->core(), {date.ns + replica.options().era.clock.bound.ns});
   }
   if (std::exchange(group.ahead, ahead) != ahead) group.round.reset();
 }
@@ -186,16 +187,17 @@ void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Gr
     if (!group.round) group.round = NextRound(raft, era, group, now);
     group.round->is_informed = false;
     if (era != nullptr)
-      group.round->writes.Meet(era->have());  // it may have adopted a shorter branch
+      group.round->writes.Meet(era->logs().have());  // it may have adopted a shorter branch
     return;
   }
   // Returns whether the round has ended.
   const auto advance = [&](const Round& round) {
     const Duration took = now - round.started_at;
     const bool is_same_era = raft.mode().era == round.era;
-    const bool has_writes = era == nullptr || !is_same_era || era->merged().Covers(round.writes);
+    const bool has_writes =
+        era == nullptr || !is_same_era || era->logs().merged().Covers(round.writes);
     const bool has_ended = raft.applied() >= round.commit && has_writes;
-    const bool serves = !raft.replays() && (era == nullptr || era->ready());
+    const bool serves = !raft.replays() && (era == nullptr || era->state().is_ready());
     if (has_ended && serves && is_same_era && round.is_informed && took <= kCaughtUpWithin) {
       group.freshness = Freshness::kCaughtUp;
     } else if (group.freshness != Freshness::kCaughtUp || (!has_ended && took > kBehindAfter)) {
@@ -227,7 +229,7 @@ void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime no
     snapshot_progress_at_ = now;
   std::uint64_t progress = raft.applied().value();
   if (const Era* const era = replica.era(raft.group())) {
-    const VersionVector merged = era->merged();
+    const VersionVector merged = era->logs().merged();
     for (const OriginAt& at : merged.origins()) progress += at.seq.value();
   }
   const bool lacks = group.round || (raft.leads() && raft.applied() < raft.log().last().index);
@@ -277,7 +279,7 @@ CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group&
     ++reports;
   }
   if (has_caught_up && reports < 2) round.writes = {};
-  round.writes.Join(era->have());
+  round.writes.Join(era->logs().have());
   round.is_informed = round.is_informed && !has_caught_up && HasAllVectors(raft, group, now);
   return round;
 }

@@ -18,7 +18,7 @@ constexpr const char* kHasFutureTimestamps = "has future timestamps";
 bool HasWrittenAhead(const Replica& replica, GroupId group, MonoTime now) {
   const Era* const era = replica.era(group);
   return era != nullptr && replica.clock().verified() &&
-         !Admits(era->logs().at(era->own()).last().stamp,
+         !Admits(era->logs().at(era->logs().own()).last().stamp,
                  DateOfMillis(replica.clock().ReadTimeAt(now)), replica.options().era.clock);
 }
 
@@ -44,7 +44,8 @@ ReplicaHealth HealthOf(const Replica& replica, const Raft& raft) {
   if (replica.state_rebuild().IsImpossible(raft.group())) return ReplicaHealth::kUnrepairable;
   if (raft.state_fault() == StateFault::kLost) return ReplicaHealth::kLost;
   const Era* const era = replica.era(raft.group());
-  if (raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled()))
+  if (raft.state_fault() == StateFault::kDiverged ||
+      (era != nullptr && era->state().has_diverged()))
     return ReplicaHealth::kDiverged;
   return replica.digests().Disagreeing(raft).empty() ? ReplicaHealth::kOk
                                                      : ReplicaHealth::kMismatch;
@@ -117,9 +118,10 @@ const char* HealthMonitor::WhyNotReadyForEventual(const Replica& replica, GroupI
   if (raft->replays()) return "replaying the log";
   if (group != kSystemGroup) {
     const Era* const era = replica.era(group);
-    if (era == nullptr || !era->ready() || era->spoiled()) return "loading";
+    if (era == nullptr || !era->state().is_ready() || era->state().has_diverged()) return "loading";
     if (!Contains(raft->configuration().incoming, replica.self())) return "not a voter";
-    if (era->is_fenced() && IsLeaderless(replica, *raft, now.mono)) return "mode switch is stuck";
+    if (era->fence().is_fenced() && IsLeaderless(replica, *raft, now.mono))
+      return "mode switch is stuck";
     if (TimestampLead(replica, group, now)) return kHasFutureTimestamps;
   }
   return catch_up_.HasStarted(group) ? nullptr : NameOf(catch_up_.FreshnessOf(group));

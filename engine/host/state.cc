@@ -28,8 +28,9 @@ bool State::TryToGoLive(const Era* era) {
   if (!machine_) return false;
   for (const OriginAt& at : must_merge_.origins()) {
     // The former state may have shown a branch of a forked log that is longer than the adopted one.
-    const bool is_adopted = era != nullptr && era->IsAdopted(at.origin);
-    const OriginSeq needed = is_adopted ? std::min(at.seq, era->have().Of(at.origin)) : at.seq;
+    const bool is_adopted = era != nullptr && era->branches().IsAdopted(at.origin);
+    const OriginSeq needed =
+        is_adopted ? std::min(at.seq, era->logs().have().Of(at.origin)) : at.seq;
     if (machine_->merged().Of(at.origin) < needed) return false;
   }
   must_merge_ = {};

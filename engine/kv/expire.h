@@ -6,7 +6,6 @@
 // Units: milliseconds since 1970.
 // Stored and sent: do not change the layout. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -33,14 +32,6 @@ inline std::optional<Expire> DecodeExpire(std::string_view bytes) {
   const Expire expire{decoder.U64()};
   if (!decoder.done()) return std::nullopt;
   return expire;
-}
-
-// How long it takes from that date on until a row with this expiry is over; 0: it is. Long spans are cut to a century.
-inline Duration TimeLeft(std::uint64_t expiry_ms, WallTime date) {
-  constexpr std::uint64_t kCenturyMs = 100ull * 365 * 24 * 3600 * 1000;
-  const std::uint64_t date_ms = MillisOf(date);
-  if (expiry_ms <= date_ms) return {};
-  return Milliseconds(static_cast<std::int64_t>(std::min(expiry_ms - date_ms, kCenturyMs)));
 }
 
 }  // namespace quorate

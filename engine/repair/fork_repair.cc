@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/eventual/own_entries.h"
+
 namespace quorate {
 namespace {
 
@@ -36,7 +38,7 @@ Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) 
 bool AwaitsMaker(const Logs& logs, const EraSlot& slot, OriginId origin) {
   const Catalogue& catalogue = logs.context().catalogue;
   const auto maker = catalogue.origins().find(origin);
-  return !slot.era.BranchAdoptedByPeer(origin) && maker != catalogue.origins().end() &&
+  return !slot.era.reports().BranchAdoptedByPeer(origin) && maker != catalogue.origins().end() &&
          Contains(slot.members, maker->second.node) && !catalogue.IsLost(maker->second.node);
 }
 
@@ -45,7 +47,7 @@ bool AwaitsMaker(const Logs& logs, const EraSlot& slot, OriginId origin) {
 bool IsBranchRepublished(const Logs& logs, const Era& era, OriginId origin, Stamp peers_last) {
   const OriginPlace& end = era.logs().at(origin).last();
   return end.stamp.value() > peers_last.value() + end.seq.value() &&
-         std::ranges::any_of(era.logs(), [&](const auto& one) {
+         std::ranges::any_of(era.logs().all(), [&](const auto& one) {
            return one.first > origin && logs.IsMaker(one.first) &&
                   one.second.last().stamp == end.stamp;
          });
@@ -62,14 +64,15 @@ bool IsLostOrSilent(const Logs& logs, NodeId node) {
 bool ReplacesLostMaker(const Logs& logs, const EraSlot& slot, const OriginTip& tip) {
   const Catalogue& catalogue = logs.context().catalogue;
   const Era& era = slot.era;
-  if (era.IsAdopted(tip.origin) || !Contains(slot.voters, logs.context().self())) return false;
+  if (era.branches().IsAdopted(tip.origin) || !Contains(slot.voters, logs.context().self()))
+    return false;
   const auto maker = catalogue.origins().find(tip.origin);
   if (maker == catalogue.origins().end()) return false;
   const NodeId node = maker->second.node;
   const bool is_member = Contains(logs.raft({slot.group}).configuration().Members(), node);
   if (is_member && !IsLostOrSilent(logs, node)) return false;
   const OriginPlace& own = era.logs().at(tip.origin).last();
-  return own.stamp > tip.last.stamp && era.BranchAdoptedByPeer(tip.origin) != own;
+  return own.stamp > tip.last.stamp && era.reports().BranchAdoptedByPeer(tip.origin) != own;
 }
 
 }  // namespace
@@ -88,22 +91,23 @@ void ForkRepair::OnTimer(const Logs& logs) {
   std::optional<OriginId> retired;
   for (const auto& [key, unused] : logs.eras().slots()) {
     EraSlot& slot = *logs.eras().Find(key);
-    if (slot.era.has_lost_own_entries()) retired = slot.era.own();
-    if (slot.era.forks().empty()) continue;
+    if (slot.era.branches().has_lost_own_entries()) retired = slot.era.logs().own();
+    if (slot.era.branches().forks().empty()) continue;
     is_pending = true;
     logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
       // A peer that is cut off cannot show the fork again, and the log must not be compacted meanwhile.
-      for (const auto& one : era.forks().table()) {
+      for (const auto& one : era.branches().forks().table()) {
         const auto [peer, origin] = one.first;
         const bool is_cut_off = IsUnreachableForRepair(step, peer);
-        if (is_cut_off && Contains(in.members, peer)) era.forks().Add(peer, origin, now);
+        if (is_cut_off && Contains(in.members, peer))
+          era.core().branches.forks().Add(peer, origin, now);
       }
-      era.forks().RemoveFoundBefore(now - ForkLasts(in.options));
+      era.core().branches.forks().RemoveFoundBefore(now - ForkLasts(in.options));
     });
     if (!job_ && can_repair) StartJob(logs, slot);
   }
   if (EraSlot* const slot = SlotOfJob(logs)) {
-    if (job_->unusable == slot->era.own()) retired = job_->unusable;
+    if (job_->unusable == slot->era.logs().own()) retired = job_->unusable;
     Continue(logs, *slot);
   }
   if (retired && can_repair) RequestOrigin(logs, *retired);
@@ -112,7 +116,7 @@ void ForkRepair::OnTimer(const Logs& logs) {
   if (!is_over) return;
   for (const auto& [key, unused] : logs.eras().slots()) {
     logs.eras().Run(logs.context(), *logs.eras().Find(key),
-                    [](Era& era, EraContext& in) { era.AnnounceOrigin(in); });
+                    [](Era& era, EraContext& in) { AnnounceOrigin(in, era.core(), era.writes()); });
   }
 }
 
@@ -142,14 +146,14 @@ void ForkRepair::OnOriginRequest(ReplicaContext& context, NodeId from,
 
 // The peers may have compacted the older branch, so the node that has made the newer one yields first. All others follow it.
 bool ForkRepair::Yields(const Logs& logs, const Era& era, NodeId peer, const OriginTip& tip) {
-  if (era.IsAdopted(tip.origin)) return tip.is_adopted && peer < logs.context().self();
+  if (era.branches().IsAdopted(tip.origin)) return tip.is_adopted && peer < logs.context().self();
   // Adoption empties a log, so a third node with that branch may be the only one that can show where the fork starts.
   return tip.is_adopted || logs.IsMaker(tip.origin) ||
-         era.BranchAdoptedByPeer(tip.origin) == tip.last;
+         era.reports().BranchAdoptedByPeer(tip.origin) == tip.last;
 }
 
 void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
-  for (const auto& [key, fork] : slot.era.forks().table()) {
+  for (const auto& [key, fork] : slot.era.branches().forks().table()) {
     const auto [peer, origin] = key;
     if (!fork.peers_tip || fork.is_beyond_repair ||
         !(Yields(logs, slot.era, peer, *fork.peers_tip) ||
@@ -159,15 +163,16 @@ void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
     job_ = Job{.log = {slot.group, slot.era.era(), origin},
                .peer = peer,
                .peers_last = fork.peers_tip->last,
-               .is_own_branch = logs.IsMaker(origin) && !slot.era.IsAdopted(origin),
+               .is_own_branch = logs.IsMaker(origin) && !slot.era.branches().IsAdopted(origin),
                .next = slot.era.logs().at(origin).dropped().seq.value() + 1};
-    return slot.era.HoldWrites();
+    return slot.era.core().branches.HoldWrites();
   }
 }
 
 void ForkRepair::EndJob(const Logs& logs) {
   if (EraSlot* const slot = logs.eras().Find({job_->log.group, job_->log.era}))
-    logs.eras().Run(logs.context(), *slot, [](Era& era, EraContext&) { era.ReleaseWrites(); });
+    logs.eras().Run(logs.context(), *slot,
+                    [](Era& era, EraContext&) { era.core().branches.ReleaseWrites(); });
   job_.reset();
   reading_ = PortRequest();
 }
@@ -175,7 +180,7 @@ void ForkRepair::EndJob(const Logs& logs) {
 EraSlot* ForkRepair::SlotOfJob(const Logs& logs) {
   if (!job_) return nullptr;
   EraSlot* const slot = logs.eras().Find({job_->log.group, job_->log.era});
-  if (slot != nullptr && slot->era.forks().Has(job_->peer, job_->log.origin) &&
+  if (slot != nullptr && slot->era.branches().forks().Has(job_->peer, job_->log.origin) &&
       !IsUnreachableForRepair(logs.step(), job_->peer) &&
       logs.BoundsOf(job_->log)->start < job_->next)
     return slot;
@@ -186,7 +191,8 @@ EraSlot* ForkRepair::SlotOfJob(const Logs& logs) {
 void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
   Job& job = *job_;
   if (reading_ != PortRequest()) return;
-  const OriginSeq common = slot.era.forks().table().at({job.peer, job.log.origin}).common;
+  const OriginSeq common =
+      slot.era.branches().forks().table().at({job.peer, job.log.origin}).common;
   if (!job.last_common && job.next <= common.value()) {
     job.next = common.value() + 1;
     job.peers.reset();
@@ -201,17 +207,18 @@ void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
     return;
   }
   if (!job.last_common) {  // this log has nothing that differs
-    slot.era.forks().Remove(job.peer, job.log.origin);
+    slot.era.core().branches.forks().Remove(job.peer, job.log.origin);
     return EndJob(logs);
   }
   const std::optional<Incoming>& incoming = logs.raft(job.log).incoming();
   if (incoming && incoming->phase > InstallPhase::kWaiting) return;
   bool has_adopted = false;
   logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
-    has_adopted = era.own() != job.log.origin && era.Adopt(in, job.log.origin, job.peers_last);
+    has_adopted =
+        era.logs().own() != job.log.origin && era.Adopt(in, job.log.origin, job.peers_last);
   });
   SOMETIMES(has_adopted, "fork.branch_adopted");
-  SOMETIMES(has_adopted && !slot.era.based(), "fork.repaired_without_a_state");
+  SOMETIMES(has_adopted && !slot.era.state().has_state(), "fork.repaired_without_a_state");
   if (has_adopted && incoming && incoming->from == logs.context().self())
     logs.raft(job.log).RefuseWaitingState(logs.step());  // it was rebuilt from the former branch
   if (has_adopted) EndJob(logs);
@@ -227,7 +234,7 @@ bool ForkRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Rep
     return false;
   const bool is_compacted = reply.batch.before.seq.value() >= job_->next;
   if (reply.verdict == RepairVerdict::kAbsent) {  // the peer's log is a prefix of this one
-    slot->era.forks().Remove(from, job_->log.origin);
+    slot->era.core().branches.forks().Remove(from, job_->log.origin);
     EndJob(logs);
   } else if (reply.verdict == RepairVerdict::kEntries || is_compacted) {
     job_->peers = reply;
@@ -313,7 +320,7 @@ void ForkRepair::Compare(const Logs& logs, EraSlot& slot, const LogBatch& own) {
   job.next = at.seq.value() + 1;
   if (at.seq != peers.before.seq || at == peers.before) return;
   SOMETIMES(true, "fork.beyond_repair");
-  slot.era.forks().SetBeyondRepair(job.peer, job.log.origin);
+  slot.era.core().branches.forks().SetBeyondRepair(job.peer, job.log.origin);
   EndJob(logs);
 }
 
@@ -335,11 +342,11 @@ bool ForkRepair::Republish(const Logs& logs, EraSlot& slot, const LogBatch& own)
       // A member that cannot write leaves it to the maker of the branch.
       is_done = !job.is_own_branch && !Contains(in.voters, logs.context().self());
       if (is_done) return;
-      if (era.own() == job.log.origin ||
-          era.logs().at(era.own()).last().stamp >= entries.front().stamp)
-        job.unusable = era.own();
-      is_done = job.unusable != era.own() && era.MayRepublish(in);
-      if (is_done) era.Republish(in, entries);
+      if (era.logs().own() == job.log.origin ||
+          era.logs().at(era.logs().own()).last().stamp >= entries.front().stamp)
+        job.unusable = era.logs().own();
+      is_done = job.unusable != era.logs().own() && MayRepublish(in, era.core(), era.writes());
+      if (is_done) quorate::Republish(in, era.core(), era.writes(), entries);
     });
   }
   if (!is_done) return false;

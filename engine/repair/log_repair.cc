@@ -73,14 +73,15 @@ bool ContradictsGap(const LogBatch& theirs, const OriginPlace& before, const Gap
 bool YieldsAtGap(const Logs& logs, const LogId& log, std::uint64_t first, const OriginGap& gap,
                  std::uint64_t in_peer_state) {
   const Era& era = SlotOfOriginLog(logs, log).era;
-  const std::optional<OriginPlace> tip = era.BranchAdoptedByPeer(log.origin);
-  if (!tip || logs.IsMaker(log.origin) || era.IsAdopted(log.origin) || tip->seq.value() < first ||
-      tip->seq.value() < in_peer_state || tip->seq.value() >= gap.anchor().last_unreadable())
+  const std::optional<OriginPlace> tip = era.reports().BranchAdoptedByPeer(log.origin);
+  if (!tip || logs.IsMaker(log.origin) || era.branches().IsAdopted(log.origin) ||
+      tip->seq.value() < first || tip->seq.value() < in_peer_state ||
+      tip->seq.value() >= gap.anchor().last_unreadable())
     return false;
   for (const NodeId member : OtherMembers(logs.raft(log))) {
-    if (era.CountAdoptedBy(member) > 0) ReportForkAtGap(logs, log, member);
+    if (era.reports().CountAdoptedBy(member) > 0) ReportForkAtGap(logs, log, member);
   }
-  return std::ranges::any_of(era.forks().table(), [&](const auto& one) {
+  return std::ranges::any_of(era.branches().forks().table(), [&](const auto& one) {
     return one.first.second == log.origin && !one.second.is_beyond_repair;
   });
 }

@@ -11,7 +11,7 @@ std::vector<LogId> Logs::All() const {
     if (group != kSystemGroup) logs.push_back({group});
   }
   for (const auto& [key, slot] : eras_.slots()) {
-    for (const auto& [origin, log] : slot.era.logs()) {
+    for (const auto& [origin, log] : slot.era.logs().all()) {
       if (origin != OriginId()) logs.push_back({key.first, key.second, origin});
     }
   }
@@ -28,10 +28,10 @@ std::optional<LogBounds> Logs::BoundsOf(const LogId& log) const {
                      has_state ? std::max(start, group->applied()).value() : 0};
   }
   const EraSlot* const slot = SlotOf(log);
-  if (slot == nullptr || !slot->era.logs().contains(log.origin)) return std::nullopt;
+  if (slot == nullptr || !slot->era.logs().all().contains(log.origin)) return std::nullopt;
   const OriginLog& origin = OriginLogOf(log);
   return LogBounds{origin.dropped().seq.value(), origin.last().seq.value(),
-                   has_state && slot->era.based() ? origin.merged().value() : 0};
+                   has_state && slot->era.state().has_state() ? origin.merged().value() : 0};
 }
 
 LogPosition Logs::PositionOf(const LogId& log, std::uint64_t number) const {
@@ -49,7 +49,7 @@ bool Logs::IsMaker(OriginId origin) const {
 }
 
 bool Logs::IsOwnOrigin(const LogId& log) const {
-  return !log.is_raft() && SlotOf(log)->era.own() == log.origin;
+  return !log.is_raft() && SlotOf(log)->era.logs().own() == log.origin;
 }
 
 PersistSeq Logs::WriteOf(const LogId& log, std::uint64_t number) const {
@@ -114,7 +114,7 @@ std::uint64_t Logs::Rewrite(const LogId& log, std::uint64_t first, LogBatch batc
 void Logs::RetryReads(const LogId& log) const {
   if (!log.is_raft()) {
     return eras_.Run(context_, *SlotOf(log),
-                     [&](Era& era, EraContext&) { era.RetryRead(log.origin); });
+                     [&](Era& era, EraContext&) { era.core().feed.RetryRead(log.origin); });
   }
   raft(log).RetryReads();
   context_.groups.Touch(log.group);
@@ -124,7 +124,7 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
   if (!anchor.entry || !BoundsOf(log).value_or(LogBounds()).Contains(anchor.place.seq.value()))
     return;
   EraSlot& slot = *SlotOf(log);
-  for (const OriginPlace& tip : slot.era.TipsOfPeers(log.origin)) {
+  for (const OriginPlace& tip : slot.era.reports().TipsOf(log.origin)) {
     if (!anchor.Confirms(tip)) continue;
     SOMETIMES(true, "repair.read_past_gap");
     return eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
@@ -133,7 +133,8 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
   }
   // No peer may have this branch. A merge needs only the entry.
   const OriginSeq merged = OriginLogOf(log).merged();
-  if (!slot.era.based() || !ForksOf(log).Has(log.origin) || anchor.place.seq != Next(merged))
+  if (!slot.era.state().has_state() || !ForksOf(log).Has(log.origin) ||
+      anchor.place.seq != Next(merged))
     return;
   eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
     era.OnLogRead(in, log.origin, {merged, Stamp(), Digest()}, {*anchor.entry});
@@ -149,8 +150,8 @@ void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
   // The origin logs must continue a snapshot that is on its way.
   if (group.incoming() || group.needs_state()) return;
   eras_.Run(context_, *SlotOf(log), [&](Era& era, EraContext& in) {
-    era.TrimLogs(in, {.bytes = 0, .lagging_bytes = 0});
-    era.TrimLogTo(in, log.origin, peer_start);
+    era.trimmer().TrimByBytes(in, era.core(), {.bytes = 0, .lagging_bytes = 0});
+    era.trimmer().TrimTo(in, era.logs(), log.origin, peer_start);
   });
 }
 

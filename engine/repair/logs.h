@@ -59,7 +59,7 @@ class Logs {
   // Whether this node has this origin, or had it until it was retired.
   bool IsMaker(OriginId origin) const;
   // Of the era of an origin's log.
-  Forks& ForksOf(const LogId& log) const { return SlotOf(log)->era.forks(); }
+  Forks& ForksOf(const LogId& log) const { return SlotOf(log)->era.core().branches.forks(); }
   bool IsOwnOrigin(const LogId& log) const;
   // The write that holds the entries up to `number`; 0 if they are durable.
   PersistSeq WriteOf(const LogId& log, std::uint64_t number) const;

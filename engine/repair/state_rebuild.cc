@@ -35,7 +35,7 @@ bool AnyOriginLog(const Logs& logs, GroupId group, const Predicate& is_true) {
   const auto& slots = logs.eras().slots();
   for (auto at = slots.lower_bound({group, 0}); at != slots.end() && at->first.first == group;
        ++at) {
-    for (const auto& [origin, log] : at->second.era.logs()) {
+    for (const auto& [origin, log] : at->second.era.logs().all()) {
       if (is_true(at->second.era, origin, log)) return true;
     }
   }
@@ -81,7 +81,7 @@ bool CutAtLogStart(LogBatch& batch, const OriginPlace& start) {
 bool AwaitsBranch(const Logs& logs, const Raft& raft) {
   return raft.needs_state() &&
          AnyOriginLog(logs, raft.group(), [](const Era& era, OriginId origin, const OriginLog&) {
-           return era.AwaitsBranch(origin);
+           return era.branches().AwaitsBranch(era.logs(), origin);
          });
 }
 
@@ -91,7 +91,7 @@ bool NeedsRebuild(const Logs& logs, const Raft* raft) {
 
 std::vector<OriginId> SkippedOrigins(const Era& era) {
   std::vector<OriginId> origins;
-  for (const auto& [origin, log] : era.logs()) {
+  for (const auto& [origin, log] : era.logs().all()) {
     if (log.has_skipped()) origins.push_back(origin);
   }
   return origins;
@@ -104,12 +104,13 @@ std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
   KvMeta own;
   const EraSlot* const slot =
       DecodeMeta(meta.bytes(), own) ? logs.eras().Find({raft.group(), own.mode.era}) : nullptr;
-  if (slot == nullptr || slot->era.spoiled() || !Contains(slot->voters, raft.self()))
+  if (slot == nullptr || slot->era.state().has_diverged() || !Contains(slot->voters, raft.self()))
     return std::nullopt;
   const SkippedWrites skipped(SkippedOrigins(slot->era), own);
   // The restored node may have applied a collection that covers the writes that it has forgotten. None does if a peer lacked them.
   for (const OriginId origin : skipped.origins()) {
-    if (logs.IsMaker(origin) && !slot->era.BranchAdoptedByPeer(origin)) return std::nullopt;
+    if (logs.IsMaker(origin) && !slot->era.reports().BranchAdoptedByPeer(origin))
+      return std::nullopt;
   }
   for (const EventualMerge::Donor& member : members) {
     const StatePosition& theirs = member.position;
@@ -117,7 +118,8 @@ std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
         theirs.applied.index <= own.applied.index &&
         LogsContinue(logs, raft,
                      {own.applied, own.mode, skipped.Combine(own.merged, theirs.merged)}) &&
-        slot->era.AcceptsStateOf(member.node, true, [](OriginId) { return false; }))
+        slot->era.branches().AcceptsStateOf(slot->era.logs(), slot->era.reports(), member.node,
+                                            {true, [](OriginId) { return false; }}))
       return EventualMerge({own.applied, own.mode, own.merged}, member, skipped);
   }
   return std::nullopt;
@@ -154,11 +156,11 @@ bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
   // A removed member supplies no rows and never yields, but stays a peer until a state has applied its removal.
   const NodeSet members = raft.configuration().Members();
   const auto has_forked = [&](const Era& era, OriginId origin, const OriginLog&) {
-    const auto differs = [&](NodeId member) { return era.forks().Has(member, origin); };
-    return era.AwaitsBranch(origin) || std::ranges::any_of(members, differs);
+    const auto differs = [&](NodeId member) { return era.branches().forks().Has(member, origin); };
+    return era.branches().AwaitsBranch(era.logs(), origin) || std::ranges::any_of(members, differs);
   };
   const EraSlot* const slot = logs.eras().Current(logs.context().groups, raft.group());
-  const bool only_lags = slot != nullptr && !slot->era.spoiled();
+  const bool only_lags = slot != nullptr && !slot->era.state().has_diverged();
   return (!raft.needs_state() || only_lags || raft.state_fault() == StateFault::kLost) &&
          !AnyOriginLog(logs, raft.group(), has_forked);
 }
@@ -350,7 +352,7 @@ void StateRebuild::BeginTarget(const Logs& logs) {
   const StatePosition& target = round.targets.front().position;
   EraSlot* const slot = logs.eras().Find({round.group, target.mode.era});
   // What has not arrived yet serves the next round.
-  if (slot != nullptr && !raft(logs).incoming() && !slot->era.have().Covers(target.merged))
+  if (slot != nullptr && !raft(logs).incoming() && !slot->era.logs().have().Covers(target.merged))
     logs.eras().Run(logs.context(), *slot, [&](Era& era, EraContext&) { era.Want(target.merged); });
   ReplayNext(logs);
 }
@@ -547,7 +549,7 @@ void StateRebuild::ReplayNext(const Logs& logs) {
       round.phase == Phase::kAdvance ? &round.targets.front().position : nullptr;
   const EraSlot* const slot = logs.eras().Find({round.group, at.mode.era});
   if (slot != nullptr && at.mode.mode == Mode::kEventual) {
-    for (const auto& [origin, log] : slot->era.logs()) {
+    for (const auto& [origin, log] : slot->era.logs().all()) {
       const OriginSeq merged = at.merged.Of(origin);
       const bool has_enough = target != nullptr && target->mode.era == at.mode.era &&
                               merged >= target->merged.Of(origin);
@@ -672,7 +674,7 @@ bool RowServer::OnStepDone(const Logs& logs, const StateRebuild& rebuild,
   Raft* const raft = logs.context().groups.Find(done.group);
   if (raft == nullptr || !done.ok) return true;  // the peer sends its request again
   const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
-    return era.forks().Has(origin);
+    return era.branches().forks().Has(origin);
   };
   // The peer may have the branch of a removed node, too.
   const bool is_withheld = request.range.empty() && (!StateRebuild::IsTrusted(logs, *raft) ||

@@ -11,14 +11,14 @@ bool IsFencedParticipant(const ModeState& mode, NodeId node) {
 
 std::vector<OriginEnd> EndsOf(const Era& era) {
   std::vector<OriginEnd> ends;
-  for (const OriginAt& at : era.have().origins())
+  for (const OriginAt& at : era.logs().have().origins())
     ends.push_back({at.origin, era.logs().at(at.origin).last()});
   return ends;
 }
 
 bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete) {
   if (raft.mode().absent.empty()) return false;
-  const bool is_outside = era.is_preparing() || EndsOf(era) != complete.ends;
+  const bool is_outside = era.writes().preparing() > 0 || EndsOf(era) != complete.ends;
   SOMETIMES(is_outside, "absentee.outside_the_cut");
   SOMETIMES(!is_outside && Contains(raft.mode().absent, raft.self()), "absentee.at_the_cut");
   return is_outside;

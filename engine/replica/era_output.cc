@@ -53,7 +53,7 @@ void EmitEraWrites(StepContext& step, const Raft& raft, const EraSlot& slot, Era
   }
   for (EraOut::Prepare& prepare : out.prepares) {
     step.out.Emit(Prepare{.group = group,
-                          .version = VersionOf(era, slot.era.own(), prepare.stamp),
+                          .version = VersionOf(era, slot.era.logs().own(), prepare.stamp),
                           .command = std::move(prepare.command)});
   }
   for (EraOut::Merge& merge : out.merges) {
@@ -130,7 +130,7 @@ void PassEraOutputToRaft(ReplicaContext& context, Raft& raft, EraSlot& slot, Era
     step.out.Emit(FindWaste{group, era, slot.planned->upto, out.collect_rows});
   }
   // While a snapshot is being sent, the origin logs are kept, so that they continue it when it arrives.
-  if (out.release && raft.log().last().index == slot.era.applied() && raft.leads() &&
+  if (out.release && raft.log().last().index == slot.era.state().applied() && raft.leads() &&
       !raft.leadership()->view)
     raft.ProposeOwn(step, EntryKind::kRelease, Payload(Encode(*out.release)));
   if (out.ready_for != Index()) {
@@ -152,7 +152,8 @@ void CountEraDrops(StepContext& step, const EraSlot& slot, const EraOut& out) {
     step.out.Drop(DropReason::kForked);
     step.out.events.has_found_fork = true;
     // The disk has lost durable data, and older releases cannot give the node a new origin.
-    if (forked == slot.era.own() && step.version < kClusterVersion4 && !step.is_version_stale)
+    if (forked == slot.era.logs().own() && step.version < kClusterVersion4 &&
+        !step.is_version_stale)
       step.out.events.fatal = StopReason::kDataLoss;
   }
 }

@@ -43,7 +43,7 @@ const EraSlot* EraTable::Current(const GroupSet& groups, GroupId group) const {
   const Raft* raft = groups.Find(group);
   if (raft == nullptr || raft->mode().mode != Mode::kEventual) return nullptr;
   const auto found = slots_.find({group, raft->mode().era});
-  return found != slots_.end() && found->second.era.based() ? &found->second : nullptr;
+  return found != slots_.end() && found->second.era.state().has_state() ? &found->second : nullptr;
 }
 
 EraSlot* EraTable::Current(const GroupSet& groups, GroupId group) {
@@ -187,7 +187,7 @@ void EraTable::OnGossip(ReplicaContext& context, NodeId from, GroupId group,
             "mode.entry_of_a_later_era");
   // Until the log is replayed, the node does not know which entries it has promised to refuse. The exception is a node
   // that waits for a snapshot: it needs the entries that the snapshot covers.
-  if (slot == nullptr || (raft->replays() && slot->era.based() && !raft->needs_state()))
+  if (slot == nullptr || (raft->replays() && slot->era.state().has_state() && !raft->needs_state()))
     return context.step.out.Drop(DropReason::kWrongMode);
   Run(context, *slot, [&](Era& era, EraContext& in) { era.OnMessage(in, from, gossip.message); });
 }
@@ -208,7 +208,7 @@ void EraTable::OnPersisted(ReplicaContext& context, GroupId group, PersistSeq up
 }
 
 void EraTable::OnFlushStarted() {
-  for (auto& [key, slot] : slots_) slot.era.OnFlushStarted();
+  for (auto& [key, slot] : slots_) slot.era.trimmer().OnFlushStarted(slot.era.core());
 }
 
 void EraTable::OnMapFlushed(ReplicaContext& context) {
@@ -216,7 +216,9 @@ void EraTable::OnMapFlushed(ReplicaContext& context) {
     // A snapshot that is being installed may hold less than the flushed state.
     const std::optional<Incoming>& incoming = context.groups.at(slot.group).incoming();
     if (incoming && incoming->phase > InstallPhase::kWaiting) continue;
-    Run(context, slot, [](Era& era, EraContext& in) { era.OnMapFlushed(in); });
+    Run(context, slot, [](Era& era, EraContext& in) {
+      era.trimmer().OnFlushed(in, era.core().logs, era.branches().forks());
+    });
   }
 }
 
@@ -224,7 +226,7 @@ void EraTable::OnPrepared(ReplicaContext& context, const Prepared& in) {
   EraSlot* slot = Find({in.group, in.era});
   if (slot == nullptr) return context.step.out.Drop(DropReason::kStaleReply);
   Run(context, *slot, [&](Era& era, EraContext& at) {
-    if (in.over_quota) return era.OnOverQuota(at, in.stamp);
+    if (in.over_quota) return era.writes().OnOverQuota(at, in.stamp);
     era.OnPrepared(at, in.stamp, in.writes, in.reply);
   });
 }

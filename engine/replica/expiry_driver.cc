@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/eventual/time_left.h"
 #include "engine/kv/expire.h"
 
 namespace quorate {

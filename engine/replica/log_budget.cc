@@ -14,7 +14,7 @@ std::vector<std::uint64_t> MeasureLogs(const GroupSet& groups, const EraTable& e
   std::vector<std::uint64_t> sizes;
   for (const auto& [id, raft] : groups.all()) sizes.push_back(size(raft.log()));
   for (const auto& [key, slot] : eras.slots()) {
-    for (const auto& [origin, log] : slot.era.logs()) sizes.push_back(size(log));
+    for (const auto& [origin, log] : slot.era.logs().all()) sizes.push_back(size(log));
   }
   return sizes;
 }
@@ -42,7 +42,7 @@ void LogBudget::Recover(const Recovered& recovered, GroupSet& groups, EraTable& 
     if (log.origin == OriginId()) {
       groups.at(log.group).SetLogSizes(LogSizes(log.bytes));
     } else if (EraSlot* slot = eras.Find({log.group, log.era})) {
-      slot->era.SetLogSizes(log.origin, LogSizes(log.bytes));
+      slot->era.core().logs.at(log.origin).SetSizes(LogSizes(log.bytes));
     }
   }
 }
@@ -75,7 +75,7 @@ void LogBudget::TrimCaches(ReplicaContext& context, EraTable& eras) {
   if (share == kNoByteLimit) return;
   SOMETIMES(true, "log.cache_trimmed_for_budget");
   for (auto& [id, raft] : context.groups.all()) raft.TrimCache(share);
-  for (const auto& [key, slot] : eras.slots()) eras.Find(key)->era.TrimCaches(share);
+  for (const auto& [key, slot] : eras.slots()) TrimLogCaches(eras.Find(key)->era.core(), share);
   // The rest is not durable yet.
   is_requested_ = SumOf(MeasureLogs(context.groups, eras, cached)) > target;
 }
@@ -108,7 +108,8 @@ void LogBudget::TrimLogs(ReplicaContext& context, EraTable& eras) {
     // The origin logs must continue a snapshot that is on its way.
     const Raft& raft = context.groups.at(slot.group);
     if (raft.incoming() || raft.needs_state()) continue;
-    eras.Run(context, *eras.Find(key), [&](Era& era, EraContext& in) { era.TrimLogs(in, limit); });
+    eras.Run(context, *eras.Find(key),
+             [&](Era& era, EraContext& in) { era.trimmer().TrimByBytes(in, era.core(), limit); });
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/eventual/era_members.h"
 #include "engine/late/entry.h"
 #include "engine/replica/status.h"
 
@@ -150,7 +151,7 @@ NodeSet VotersAfter(const Configuration& now, const ChangeConfiguration& change)
 bool HasBranchToHandOver(const ReplicaContext& context, const Era& era, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
   if (catalogue.members().contains(node) || catalogue.IsLost(node)) return false;
-  return std::ranges::any_of(era.forks().table(), [&](const auto& fork) {
+  return std::ranges::any_of(era.branches().forks().table(), [&](const auto& fork) {
     return node == context.self() || fork.first.first == node;
   });
 }
@@ -271,7 +272,8 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
                                         const Raft& raft, const NodeSet& next_voters) {
   const EraSlot* slot = eras.Current(context.groups, raft.group());
   const Configuration& now = raft.configuration();
-  if (slot == nullptr || !slot->era.ready() || slot->members_epoch != now.epoch) return false;
+  if (slot == nullptr || !slot->era.state().is_ready() || slot->members_epoch != now.epoch)
+    return false;
   const Era& era = slot->era;
   const auto is_wanted = [&](NodeId node) { return context.catalogue.members().contains(node); };
   NodeSet asked;
@@ -287,7 +289,7 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
     }
     // The writes that only a silent member has reported cannot be fetched.
     const bool is_skipped = !Contains(needed, node) && IsSilentOrStalled(context, raft, node);
-    if (!is_skipped && era.HeldBy({node}, now.epoch)) Insert(reported, node);
+    if (!is_skipped && HeldTogether(era.core(), {node}, now.epoch)) Insert(reported, node);
   }
   const MonoTime time = context.step.now.mono;
   Handover& handover = handovers_[raft.group()];
@@ -301,17 +303,18 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
                             IncludeMajority(reported, now.incoming));
   if (!std::ranges::all_of(handover.sources, has_reported)) handover.upto.reset();
   // A source that gives up a forked branch holds less than it has reported.
-  if (handover.upto && !era.HeldBy(handover.sources, now.epoch)->Covers(*handover.upto))
+  if (handover.upto &&
+      !HeldTogether(era.core(), handover.sources, now.epoch)->Covers(*handover.upto))
     handover.upto.reset();
   if (!handover.upto && have_enough_reported) {
-    handover.upto = era.HeldBy(reported, now.epoch);
+    handover.upto = HeldTogether(era.core(), reported, now.epoch);
     handover.sources = reported;
   }
   if (!handover.upto) return false;
 
   NodeSet holders = asked;
   bool do_all_hold = true;
-  for (const NodeId node : era.Lacking(asked, *handover.upto)) {
+  for (const NodeId node : NodesLacking(era.core(), asked, *handover.upto)) {
     if (is_wanted(node) && Contains(needed, node)) return false;
     Remove(holders, node);
     do_all_hold = do_all_hold && !is_wanted(node);

@@ -14,36 +14,56 @@ constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
 // As `IncomingSnapshot::adopted`: lower than any count, so the snapshot is never installed.
 constexpr std::ptrdiff_t kOfAnotherBranch = -1;
 
+SwitchFence::Status SwitchStatusOf(const ModeState& mode) {
+  switch (mode.phase) {
+    case Phase::kSteady:
+      return {SwitchFence::Phase::kOpen, mode.fence, mode.cut, mode.absent};
+    case Phase::kPredrain:
+      return {SwitchFence::Phase::kPredrain, mode.fence, mode.cut, mode.absent};
+    case Phase::kFenced:
+      return {SwitchFence::Phase::kFenced, mode.fence, mode.cut, mode.absent};
+    case Phase::kDraining:
+      return {SwitchFence::Phase::kDraining, mode.fence, mode.cut, mode.absent};
+  }
+  UNREACHABLE("the phase of a switch");
+}
+
 // A snapshot does not name its branch, so its sender's tips stand in for that (ADR 20).
-Era::Goes CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incoming& incoming) {
-  if (incoming.from == context.self()) return Era::Goes::kYes;  // the rebuild has checked it
+SnapshotFit CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incoming& incoming) {
+  if (incoming.from == context.self()) return SnapshotFit::kFits;  // the rebuild has checked it
   const StepContext& step = context.step;
   const auto is_own = [&](OriginId origin) {
     const auto found = context.catalogue.origins().find(origin);
     return found != context.catalogue.origins().end() && found->second.node == context.self();
   };
-  const bool accepts = slot.era.AcceptsStateOf(incoming.from, step.version >= kClusterVersion4,
-                                               is_own, Contains(slot.voters, context.self()));
-  const std::ptrdiff_t adopted = slot.era.CountAdoptedBy(incoming.from);
+  const Era& era = slot.era;
+  const bool accepts =
+      era.branches().AcceptsStateOf(era.logs(), era.reports(), incoming.from,
+                                    {.expects_tips = step.version >= kClusterVersion4,
+                                     .is_own = is_own,
+                                     .is_voter = Contains(slot.voters, context.self())});
+  const std::ptrdiff_t adopted = era.reports().CountAdoptedBy(incoming.from);
   if (!slot.incoming || slot.incoming->generation != incoming.generation)
     slot.incoming = {.generation = incoming.generation, .adopted = accepts ? adopted : 0};
   // Tips and forks are forgotten after a reconnect or a silence, but the snapshot stays the same.
-  const bool has_forked = std::ranges::any_of(
-      slot.era.forks().table(), [&](const auto& one) { return one.first.first == incoming.from; });
+  const bool has_forked = std::ranges::any_of(era.branches().forks().table(), [&](const auto& one) {
+    return one.first.first == incoming.from;
+  });
   if (adopted > slot.incoming->adopted || (has_forked && !accepts))
     slot.incoming->adopted = kOfAnotherBranch;
   MonoTime& held_since = slot.incoming->held_since;
-  const bool lacks_tips = step.version >= kClusterVersion4 &&
-                          !slot.era.HasTipsUpTo(incoming.from, incoming.name.merged);
+  const bool lacks_tips =
+      step.version >= kClusterVersion4 &&
+      !HasTipsUpTo(era.logs(), era.reports(), incoming.from, incoming.name.merged);
   held_since = accepts && !lacks_tips ? kNever : std::min(held_since, step.now.mono);
   // Older tips may precede a fork. The wait is limited, because a sender may be unable to report.
   if (accepts && lacks_tips && step.now.mono - held_since < step.options.era.notice * 20)
-    return Era::Goes::kNotYet;
-  if (accepts) return adopted > slot.incoming->adopted ? Era::Goes::kTooOld : Era::Goes::kYes;
+    return SnapshotFit::kNotYet;
+  if (accepts) return adopted > slot.incoming->adopted ? SnapshotFit::kTooOld : SnapshotFit::kFits;
   // A sender whose era has ended sends no more tips.
   const bool is_overdue = incoming.phase == InstallPhase::kWaiting &&
                           step.now.mono - held_since >= step.options.era.notice * 32;
-  return is_overdue ? Era::Goes::kTooOld : Era::Goes::kNotYet;
+  return is_overdue ? SnapshotFit::kTooOld : SnapshotFit::kNotYet;
 }
 
 }  // namespace
@@ -58,7 +78,7 @@ void ModeTracker::Recover(const ReplicaView& view, const RecoveredGroup& group) 
   if (group.mode.mode == Mode::kEventual && !is_lost) {
     Era& era = eras_.Add(view, {group.group, group.mode.era}, members, group.origins, true).era;
     era.NoteRows(group.rows, group.applied.index);
-    era.OnMode(group.mode);
+    era.OnSwitch(SwitchStatusOf(group.mode));
   }
   for (const RecoveredOrigin& origin : group.origins) {
     const EraKey key(group.group, origin.era);
@@ -100,7 +120,7 @@ bool ModeTracker::OnModeChanged(ReplicaContext& context, const RaftEvents::ModeC
   if (EraSlot* slot = eras_.Current(context.groups, group)) {
     eras_.Run(context, *slot, [&](Era& era, EraContext&) {
       era.NoteRows(changed.rows, at);
-      era.OnMode(mode);
+      era.OnSwitch(SwitchStatusOf(mode));
     });
   }
   EndEras(context, group, mode.era, EraRefusal::kSwitched);
@@ -132,12 +152,12 @@ void ModeTracker::BeginEra(ReplicaContext& context, GroupId group, const Version
   const EraKey key(group, mode.era);
   EraSlot* slot = eras_.Find(key);
   if (slot == nullptr) slot = &eras_.Add(context.view(), key, configuration, {}, false);
-  const bool was_based = slot->era.based();
+  const bool was_based = slot->era.state().has_state();
   eras_.ChangeMembers(context, *slot, configuration);
   eras_.Run(context, *slot, [&](Era& era, EraContext& in) {
     era.Begin(in, merged);
     era.NoteRows(std::nullopt, at);
-    era.OnMode(mode);
+    era.OnSwitch(SwitchStatusOf(mode));
   });
   if (!was_based) eras_.Start(context, *slot);
 }
@@ -150,7 +170,7 @@ void ModeTracker::EndEras(ReplicaContext& context, GroupId group, std::uint64_t 
     eras_.Run(context, *slot, [&](Era& era, EraContext& in) { era.Abandon(in, why); });
     if (why == EraRefusal::kSwitched) {
       SOMETIMES(key.second + 2 <= until, "mode.two_switches_at_once");
-      context.late.Retain(group, key.second, slot->era.logs());
+      context.late.Retain(group, key.second, slot->era.logs().all());
     }
     eras_.Erase(key);
   }
@@ -165,7 +185,8 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
   // A replayed entry was applied here before, so the origin logs held what it needs. If they no longer do, they were
   // deleted with their era, and the state store has since lost what it had merged from them.
   const auto wait_for = [&](const VersionVector& needs, const auto& act) {
-    if (raft->replays() && !slot->era.have().Covers(needs)) return DiscardLostState(context, *raft);
+    if (raft->replays() && !slot->era.logs().have().Covers(needs))
+      return DiscardLostState(context, *raft);
     eras_.Run(context, *slot, act);
   };
   // A node that was forced into a new cluster will never receive what it lacks.
@@ -174,19 +195,20 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
     const std::optional<Collect> collect = DecodeCollect(waiting.payload.bytes());
     if (collect && collect->era == slot->era.era()) {
       return wait_for(collect->needs, [&](Era& era, EraContext& in) {
-        era.OnCollect(in, waiting.index, *collect);
+        era.OnEntryWaits(in, waiting.index, *collect);
       });
     }
   }
   if (slot != nullptr && waiting.kind == EntryKind::kStrip)
-    eras_.Run(context, *slot, [](Era& era, EraContext&) { era.OnStrip(); });
+    eras_.Run(context, *slot, [](Era& era, EraContext&) { era.collector().OnStrip(); });
   if (slot != nullptr && waiting.kind == EntryKind::kRelease) {
     const std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
     // It may have been applied without the entries of a branch that was given up.
-    const bool is_waived = release && raft->replays() && !slot->era.have().Covers(release->upto);
+    const bool is_waived =
+        release && raft->replays() && !slot->era.logs().have().Covers(release->upto);
     if (release && release->era == slot->era.era() && !is_alone() && !is_waived) {
       return wait_for(release->upto, [&](Era& era, EraContext& in) {
-        era.OnRelease(in, waiting.index, *release);
+        era.OnEntryWaits(in, waiting.index, *release);
       });
     }
   }
@@ -197,8 +219,8 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
       return wait_for(step->upto, [&](Era& era, EraContext& in) {
         in.out.needs_state = absence::IsOutsideCut(*raft, era, *step);
         if (in.out.needs_state) return;
-        era.OnComplete(in, waiting.index, step->upto,
-                       is_alone() ? std::nullopt : std::optional(step->rows));
+        const auto rows = is_alone() ? std::nullopt : std::optional(step->rows);
+        era.OnEntryWaits(in, waiting.index, EndOfEra{step->upto, rows});
       });
     }
   }
@@ -222,7 +244,7 @@ void ModeTracker::OnStateDamaged(ReplicaContext& context, GroupId group) {
   if (slot == nullptr) return;
   SOMETIMES(true, "repair.eventual_state_discarded");
   slot->planned.reset();
-  eras_.Run(context, *slot, [](Era& era, EraContext& in) { era.DiscardBase(in); });
+  eras_.Run(context, *slot, [](Era& era, EraContext& in) { era.DiscardState(in); });
 }
 
 void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
@@ -237,7 +259,7 @@ void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
   eras_.ChangeMembers(context, *slot, now);
   eras_.Run(context, *slot, [&](Era& era, EraContext& in) {
     era.NoteRows(applied.rows, applied.upto.index);
-    era.OnLogApplied(in);
+    era.collector().OnApplied(in, era.fence());
   });
 }
 
@@ -261,19 +283,19 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
     eras_.Start(context, *slot);
   }
-  const Era::Goes branch = CheckBranch(context, *slot, incoming);
-  if (branch == Era::Goes::kTooOld) return raft->RefuseWaitingState(context.step);
-  if (branch == Era::Goes::kNotYet) return;
+  const SnapshotFit branch = CheckBranch(context, *slot, incoming);
+  if (branch == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
+  if (branch == SnapshotFit::kNotYet) return;
   const VersionVector& merged = incoming.name.merged;
-  const Era::Goes goes = slot->era.GoesOnBehind(merged);
-  if (goes == Era::Goes::kNotYet) {
+  const SnapshotFit fit = slot->era.logs().FitOf(merged);
+  if (fit == SnapshotFit::kNotYet) {
     if (!absence::MayFetchForSnapshot(context.step, *raft))
       return raft->RefuseWaitingState(context.step);
-    if (slot->era.wanted() == merged) return;
+    if (slot->era.state().wanted() == merged) return;
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
   }
   if (incoming.phase != InstallPhase::kWaiting) return;
-  if (goes == Era::Goes::kTooOld) return raft->RefuseWaitingState(context.step);
+  if (fit == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
   if (raft->TakeWaitingState()) context.groups.RequestFlush();
 }
 

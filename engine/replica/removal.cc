@@ -18,7 +18,7 @@ void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, Nod
     return;
   RemovalNotice notice;
   for (const auto& [key, slot] : eras.slots())
-    notice.held.push_back({key.first, key.second, slot.era.have().Of(origin)});
+    notice.held.push_back({key.first, key.second, slot.era.logs().have().Of(origin)});
   StepContext& step = context.step;
   step.out.Emit(Send{.to = peer,
                      .session = step.peers.SessionOf(peer),
@@ -31,8 +31,8 @@ bool Removal::OnNotice(ReplicaContext& context, const EraTable& eras, const Remo
   for (const RemovalNotice::Held& one : notice.held) held[{one.group, one.era}] = one.writes;
   unreplicated_.clear();
   for (const auto& [key, slot] : eras.slots()) {
-    const auto own = slot.era.logs().find(slot.era.own());
-    if (own == slot.era.logs().end()) continue;
+    const auto own = slot.era.logs().all().find(slot.era.logs().own());
+    if (own == slot.era.logs().all().end()) continue;
     // The member may be in a later era. Then every write that is still in this node's log may have been left out.
     const auto known = held.find(key);
     const OriginSeq replicated = known == held.end() ? own->second.dropped().seq : known->second;

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "engine/eventual/era_figures.h"
+#include "engine/eventual/era_members.h"
 #include "engine/eventual/token.h"
 
 namespace quorate {
 
 EraFigures MeasureEra(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
-  EraFigures figures = era.Figures(view.clock.DateAt(now), raft.rows_of());
+  EraFigures figures = MeasureLag(era.core(), view.clock.DateAt(now), raft.rows_of());
   // A silent member may have accepted writes ever since it was last heard, even if its link is still up.
   for (const MemberLag& lag : figures.members) {
     if (lag.member == view.self()) continue;
@@ -25,13 +27,14 @@ std::size_t CountHolders(const Raft& raft, const Era* era, const Payload& token,
   if (raft.mode().mode == Mode::kEventual && Decode(token.bytes(), seen)) {
     if (era == nullptr) return 0;  // the state was discarded
     if (seen.era != era->era()) seen.seen = {};
-    const std::size_t holders = era->HoldersOf(seen.seen);
+    const std::size_t holders = CountPeersHolding(era->core(), seen.seen);
     if (raft.late().list.count == 0) return holders;
     // Late writes are the exception: only the Raft log replicates their records.
     NodeSet current = raft.configuration().Members();
     Remove(current, raft.self());
-    for (const NodeId node : era->Behind(~std::uint64_t{0}, commit)) Remove(current, node);
-    return std::min(holders, current.size() - era->Lacking(current, seen.seen).size());
+    for (const NodeId node : PeersBehind(era->core(), ~std::uint64_t{0}, commit))
+      Remove(current, node);
+    return std::min(holders, current.size() - NodesLacking(era->core(), current, seen.seen).size());
   }
   // The voters may have changed since the write was committed.
   const Index decided = std::max(commit, raft.log().start().entry.index);

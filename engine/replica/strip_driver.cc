@@ -51,7 +51,7 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   const bool continues = progress.entry != Index() && next_ms <= progress.upto_ms;
   if (!continues && progress.upto_ms != 0 && now < progress.asked_at + kStripEvery)
     return progress.asked_at + kStripEvery;
-  const std::uint64_t written = slot->era.removable_writes();
+  const std::uint64_t written = slot->era.core().removable.count();
   if (!continues) progress.pace.StartRun(written);
   const std::uint64_t rows = progress.pace.NextRows(written, step.options.era.collect_most);
   progress.upto_ms = upto_ms;

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/eventual/divergence.h"
+#include "engine/eventual/era_members.h"
+#include "engine/eventual/switch_progress.h"
 #include "engine/mode/switch.h"
 #include "engine/replica/absence.h"
 
@@ -57,15 +60,17 @@ void AddCatchUpBlockers(const ReplicaView& view, Now now, const ModeState& mode,
   const EraOptions& options = view.options.era;
   const WallTime date = view.clock.DateAt(now);
   const Duration longest_wait = options.clock.bound + options.predrain_most / 2;
-  NodeSet far_ahead = era.HoldersAfter({date.ns + longest_wait.ns});
+  NodeSet far_ahead = HoldersAfter(era.core(), {date.ns + longest_wait.ns});
   for (const NodeId node : mode.absent) Remove(far_ahead, node);
   // A lag is measured against this node, so it says nothing if either side holds such entries.
   NodeSet behind;
-  if (!Contains(far_ahead, view.self())) behind = era.Behind(options.predrain_lag, mode.change);
+  if (!Contains(far_ahead, view.self()))
+    behind = PeersBehind(era.core(), options.predrain_lag, mode.change);
   for (const NodeId holder : far_ahead) Remove(behind, holder);
   next.Block(GivenUp::kMemberBehind, behind);
-  next.Block(GivenUp::kMemberBehind, era.Behind(~std::uint64_t{0}, mode.change));
-  if (far_ahead.empty()) next.Block(GivenUp::kMemberAhead, era.Ahead(date, options.clock));
+  next.Block(GivenUp::kMemberBehind, PeersBehind(era.core(), ~std::uint64_t{0}, mode.change));
+  const SwitchProgress progress(era.core(), era.writes());
+  if (far_ahead.empty()) next.Block(GivenUp::kMemberAhead, progress.Ahead(date, options.clock));
 }
 
 // The configuration cannot change during a switch.
@@ -96,6 +101,7 @@ void TransferToParticipant(ReplicaContext& context, Raft& raft) {
 SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
   const Options& options = view.options;
   const ModeState& mode = raft.mode();
+  const SwitchProgress progress(era.core(), era.writes());
   SwitchPlan next;
   next.step.change = mode.change;
   next.absent = mode.absent;
@@ -105,27 +111,29 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
   }
   if (mode.phase == Phase::kSteady || mode.phase == Phase::kPredrain) {
     next.step.kind = StepKind::kFence;
-    next.Block(GivenUp::kDiffers, era.Damaged(raft.rows_of()));
-    next.Block(GivenUp::kMemberAway, era.Away());
+    next.Block(GivenUp::kDiffers, DivergedMembers(era.core(), raft.rows_of()));
+    next.Block(GivenUp::kMemberAway, progress.Unreachable());
     next.Block(GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options.heartbeat * 3));
     AddCatchUpBlockers(view, now, mode, era, next);
     AddSwitchTime(view, now, next);
     return next;
   }
   next.step.kind = StepKind::kComplete;
-  next.Block(GivenUp::kNotFenced, era.NotFenced());
+  next.Block(GivenUp::kNotFenced, progress.NotClosed());
   // The leader's own fence counts only once it is durable, like any other member's.
   if (raft.acts_since() > view.durable) next.Block(GivenUp::kNotFenced, {view.self()});
   if (!next.blockers.empty()) return next;
-  next.step.upto = mode.phase == Phase::kDraining ? mode.cut : era.Cut();
-  NodeSet missing = era.NotAt(next.step.upto);
+  next.step.upto = mode.phase == Phase::kDraining
+                       ? mode.cut
+                       : era.fence().HeldByParticipants(era.logs(), era.reports());
+  NodeSet missing = progress.NotDrainedTo(next.step.upto);
   for (const NodeId node : mode.absent) Remove(missing, node);
   if (missing.empty()) {
     if (!mode.absent.empty()) next.step.ends = absence::EndsOf(era);
-    next.step.rows = era.Rows();
-    next.Block(GivenUp::kDiffers, era.Differing(raft.rows_of()));
+    next.step.rows = era.state().rows().value_or(Digest());
+    next.Block(GivenUp::kDiffers, DivergedAtCut(era.core(), raft.rows_of()));
     AddSwitchTime(view, now, next);
-  } else if (mode.phase == Phase::kFenced && !era.AllAgree()) {
+  } else if (mode.phase == Phase::kFenced && !progress.HoldTheSame()) {
     next.step.kind = StepKind::kCut;
   } else {
     next.Block(GivenUp::kNotDrained, missing);
@@ -236,7 +244,7 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
   const MonoTime now = context.step.now.mono;
   const MonoTime until = current.since + PhaseTimeout(options, mode.phase);
   const EraSlot* slot = eras.Current(context.groups, group);
-  if (slot == nullptr || !slot->era.ready()) return now < until ? until : kNever;
+  if (slot == nullptr || !slot->era.state().is_ready()) return now < until ? until : kNever;
 
   SwitchPlan next = PlanSwitchStep(context.view(), context.step.now, raft, slot->era);
   bool due = next.blockers.empty();
@@ -273,12 +281,12 @@ std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, cons
     outlook.blockers.push_back({GivenUp::kMembersChange, NodeId()});
   if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry
   const EraSlot* slot = eras.Current(view.groups, group);
-  if (slot == nullptr || !slot->era.ready()) return std::nullopt;
+  if (slot == nullptr || !slot->era.state().is_ready()) return std::nullopt;
   SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era);
   if (outlook.now.phase == Phase::kSteady)
     next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, slot->members, own_sync_time));
   outlook.blockers.insert(outlook.blockers.end(), next.blockers.begin(), next.blockers.end());
-  outlook.to_fetch = slot->era.ToFetch();
+  outlook.to_fetch = SwitchProgress(slot->era.core(), slot->era.writes()).EntriesToFetch();
   outlook.round_trips = kRoundTrips + (outlook.to_fetch > 0 ? 1 : 0);
   if (const auto found = switches_.find(group); found != switches_.end()) {
     const SwitchBlocker blocker =

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/eventual/era_members.h"
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
 #include "engine/kv/v1/execute.h"
@@ -45,17 +46,17 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
   if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
     return Refusal::kNoSpace;
-  if (slot.era.own() == OriginId()) return Refusal::kNoReplica;  // it has no origin yet
+  if (slot.era.logs().own() == OriginId()) return Refusal::kNoReplica;  // it has no origin yet
   return std::nullopt;
 }
 
 // A node writes under a retired origin until it learns of its new one, and its last report may be older than those writes.
 bool HasEnded(const Catalogue& catalogue, const Era& era, OriginId retired, NodeId maker) {
-  if (era.IsAdopted(retired) || era.BranchAdoptedByPeer(retired)) return true;
+  if (era.branches().IsAdopted(retired) || era.reports().BranchAdoptedByPeer(retired)) return true;
   return std::ranges::any_of(catalogue.origins(), [&](const auto& one) {
     const auto& [later, origin] = one;
     return later > retired && origin.node == maker &&
-           (later == era.own() || era.HasReported(maker, later));
+           (later == era.logs().own() || era.reports().HasTip(maker, later));
   });
 }
 
@@ -64,7 +65,7 @@ void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraConte
                       VersionVector& seen) {
   const auto is_lost = [&](const OriginAt& at) {
     const auto origin = catalogue.origins().find(at.origin);
-    if (origin == catalogue.origins().end() || era.have().Holds(at)) return false;
+    if (origin == catalogue.origins().end() || era.logs().have().Holds(at)) return false;
     const NodeId node = origin->second.node;
     if (!Contains(context.members, node))
       return catalogue.IsRetired(at.origin) || catalogue.IsLost(node);
@@ -72,11 +73,12 @@ void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraConte
            (!Contains(context.voters, node) || HasEnded(catalogue, era, at.origin, node));
   };
   const auto& origins = seen.origins();
-  if (std::none_of(origins.begin(), origins.end(), is_lost) || !era.AreOthersComplete(context))
+  if (std::none_of(origins.begin(), origins.end(), is_lost) ||
+      !AreFormerLogsFinal(context, era.core()))
     return;
   VersionVector remaining;
   for (const OriginAt& at : origins)
-    remaining.Raise(at.origin, is_lost(at) ? era.have().Of(at.origin) : at.seq);
+    remaining.Raise(at.origin, is_lost(at) ? era.logs().have().Of(at.origin) : at.seq);
   seen = std::move(remaining);
 }
 
@@ -139,7 +141,7 @@ bool AnswerEventualReads(ReplicaContext& context, EraTable& eras, const Answered
   const Raft& raft = context.groups.at(answered.group);
   bool known = false;
   for (const QueryAnswer& answer : answered.answers) {
-    if (!slot->era.OnAnswered(answer.request)) continue;
+    if (!slot->era.reads().OnAnswered(answer.request)) continue;
     known = true;
     Outcome outcome{.kind = OutcomeKind::kDone,
                     .refusal = Refusal::kNone,

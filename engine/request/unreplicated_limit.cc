@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/eventual/era_members.h"
+
 namespace quorate {
 
 void UnreplicatedLimit::SetHeadroom(std::optional<std::uint64_t> bytes) {
@@ -29,7 +31,7 @@ UnreplicatedBytes UnreplicatedLimit::Measure(const EraTable& eras) const {
   for (const auto& one : eras.slots()) {
     const EraSlot& slot = one.second;
     if (slot.voters.size() < 2) continue;
-    bytes.used += slot.era.BytesWithoutMajority(slot.voters);
+    bytes.used += BytesWithoutMajority(slot.era.core(), slot.voters);
     if (headroom_) bytes.limit = std::min(bytes.limit, *headroom_ / (kStores * slot.voters.size()));
   }
   return bytes;

@@ -60,7 +60,7 @@ ReplicaView::ReplicaView(const Host& host, GroupId group)
     : host_(&host),
       space_(host.machine(group)->space()),
       meta_(host.machine(group)->stored().meta) {
-  if (const Era* const era = host.replica().era(group)) date_ms_ = era->read_date_ms();
+  if (const Era* const era = host.replica().era(group)) date_ms_ = era->fence().read_time_ms();
 }
 
 void ReplicaView::Pin() {

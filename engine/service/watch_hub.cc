@@ -21,8 +21,8 @@ constexpr Duration kMaxTickInterval = Milliseconds(250);
 std::uint64_t ExpiryDateOf(const Context& context, GroupId group) {
   const Era* const era = context.replica().era(group);
   if (era == nullptr) return 0;
-  return era->is_fenced() ? era->read_date_ms()
-                          : context.replica().clock().ReadTimeAt(context.now.mono);
+  return era->fence().is_fenced() ? era->fence().read_time_ms()
+                                  : context.replica().clock().ReadTimeAt(context.now.mono);
 }
 
 bool HasLostLeader(const Context& context, GroupId group) {

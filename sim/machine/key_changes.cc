@@ -44,7 +44,7 @@ WrittenRows RowsWrittenBy(const ReferenceModel& model, const Txn& txn, const Txn
 
 // In a strong era, it is a fallback write.
 bool IsOwnAppend(const Replica& replica, const AppendOrigin& append) {
-  if (const Era* const era = replica.era(append.group)) return era->own() == append.origin;
+  if (const Era* const era = replica.era(append.group)) return era->logs().own() == append.origin;
   const Raft* const raft = replica.group(append.group);
   return raft != nullptr && raft->mode().mode == Mode::kStrong && raft->mode().era == append.era;
 }

@@ -74,8 +74,8 @@ std::string TellGroup(const Replica& replica, const Raft& raft) {
     text += Cat(" mode ", NameOf(mode.mode), " era ", mode.era);
   if (mode.phase != Phase::kSteady) text += Cat(" phase ", NameOf(mode.phase));
   if (const Era* era = replica.era(raft.group())) {
-    text += Cat(" holds ", WithCommas(Render(era->have())), " shows ",
-                WithCommas(Render(era->merged())));
+    text += Cat(" holds ", WithCommas(Render(era->logs().have())), " shows ",
+                WithCommas(Render(era->logs().merged())));
   }
   return text;
 }

@@ -193,7 +193,7 @@ void WatchStreams::CheckHasLeader(Stream& stream, MonoTime now) {
 void WatchStreams::NoteReadTime(Stream& stream, MonoTime now) const {
   constexpr Duration kExpiryReportedWithin = Milliseconds(500);
   const Era* const era = host_->replica().era(stream.group);
-  if (era == nullptr || era->is_fenced()) {
+  if (era == nullptr || era->fence().is_fenced()) {
     stream.read_time_ms = stream.overdue_ms = 0;
   } else if (now >= stream.read_time_at + kExpiryReportedWithin) {
     stream.overdue_ms =

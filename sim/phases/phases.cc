@@ -98,7 +98,8 @@ void Phases::TraceReplicas() const {
                         raft.replays() ? " replays" : "", raft.needs_state() ? " needs-state" : "");
       }
       if (const Era* era = replica.era(group); era != nullptr)
-        absl::StrAppend(&line, " holds=", Render(era->have()), " shows=", Render(era->merged()));
+        absl::StrAppend(&line, " holds=", Render(era->logs().have()),
+                        " shows=", Render(era->logs().merged()));
       shared_.trace.Say(line);
     }
   }
@@ -531,9 +532,9 @@ std::optional<std::string> Phases::MissingInEra(GroupId group, const NodeSet& me
     if (era == nullptr || !Contains(members, node)) continue;
     const std::string name = "group " + std::to_string(group.value()) + ": " + NodeName(node);
     if (first == nullptr) first = era;
-    if (era->merged() != first->have() || era->have() != first->have())
-      return name + " holds " + Render(era->have()) + " and shows " + Render(era->merged()) +
-             ", another one holds " + Render(first->have());
+    if (era->logs().merged() != first->logs().have() || era->logs().have() != first->logs().have())
+      return name + " holds " + Render(era->logs().have()) + " and shows " +
+             Render(era->logs().merged()) + ", another one holds " + Render(first->logs().have());
     if (era->pending() > 0) return name + " has requests open";
     // Quorum reads and writes use the links between followers, which may reconnect after the election.
     for (const NodeId peer : core_) {
@@ -630,7 +631,7 @@ std::pair<std::uint64_t, std::uint64_t> Phases::Backlog() const {
         entries += raft.log().last().index.value();
         const Era* era = machine->replica()->era(group);
         if (era == nullptr) continue;
-        for (const OriginAt& at : era->have().origins()) entries += at.seq.value();
+        for (const OriginAt& at : era->logs().have().origins()) entries += at.seq.value();
       }
     }
     std::uint64_t own = 0;

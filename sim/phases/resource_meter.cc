@@ -77,9 +77,9 @@ ResourceCheck::Sample ResourceMeter::SampleOf(const Machine& machine) const {
     if (tracks_lag) sample.positions[{group, 0, OriginId()}] = raft.applied().value();
     const Era* era = replica.era(group);
     if (era == nullptr) continue;
-    for (const auto& [origin, log] : era->logs()) {
+    for (const auto& [origin, log] : era->logs().all()) {
       // Its own writes count as pending until they are merged.
-      const bool is_own = origin == era->own();
+      const bool is_own = origin == era->logs().own();
       sample.cache_bytes += CachedPayloadBytes(log, is_own ? log.merged() : log.durable());
       if (tracks_lag && origin != OriginId())
         sample.positions[{group, era->era(), origin}] = log.merged().value();

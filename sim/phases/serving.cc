@@ -139,8 +139,9 @@ void ServingMonitor::LookAtQuorum(const Machine& machine, const Raft& raft, Seen
     return;
   }
   const Era* const era = replica.era(group);
-  if (era == nullptr || !era->ready() || era->spoiled() || era->is_fenced() || raft.replays() ||
-      replica.removal().is_removed() || !Contains(raft.configuration().incoming, machine.id()) ||
+  if (era == nullptr || !era->state().is_ready() || era->state().has_diverged() ||
+      era->fence().is_fenced() || raft.replays() || replica.removal().is_removed() ||
+      !Contains(raft.configuration().incoming, machine.id()) ||
       LeadOfStamp(machine, era->clock().last()) > replica.options().era.clock.bound)
     return;
   const char* const problem = EventualProblemOf(machine, group);
@@ -153,11 +154,11 @@ void ServingMonitor::LookAtDamage(const Machine& machine, const Raft& raft) {
   const GroupId group = raft.group();
   const Era* const era = replica.era(group);
   const bool is_lost = raft.state_fault() == StateFault::kLost;
-  const bool has_diverged =
-      raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled());
+  const bool has_diverged = raft.state_fault() == StateFault::kDiverged ||
+                            (era != nullptr && era->state().has_diverged());
   if (is_lost) ExpectAlarm(machine, "state_lost");
   if (has_diverged) ExpectAlarm(machine, "replica_diverged");
-  if (era != nullptr && !era->forks().empty()) ExpectAlarm(machine, "origin_forked");
+  if (era != nullptr && !era->branches().forks().empty()) ExpectAlarm(machine, "origin_forked");
   if (!raft.replays() && !has_diverged && !replica.removal().is_removed()) return;
   const Route route = RouteOf(replica, machine.host()->health(), group, machine.now().mono);
   const bool attracts_clients =
@@ -173,7 +174,7 @@ void ServingMonitor::LookAtTimestamps(const Machine& machine, GroupId group) {
   const Replica& replica = *machine.replica();
   const Era* const era = replica.era(group);
   if (era == nullptr) return;
-  const Duration lead = LeadOfStamp(machine, era->logs().at(era->own()).last().stamp);
+  const Duration lead = LeadOfStamp(machine, era->logs().at(era->logs().own()).last().stamp);
   if (lead <= replica.options().era.clock.bound * 2) return;
   const bool is_ready = EventualProblemOf(machine, group) == nullptr ||
                         (replica.clock().verified() && ReportsReady(machine, group));
@@ -190,12 +191,12 @@ void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen&
   if (era == nullptr || !headroom || !seen.cut_off_since || shared_.has_restored_origins ||
       raft.configuration_index() > raft.applied() || SideOf(machine.id()).size() > 1)
     return seen.overfull_since.reset();
-  const OriginLog& log = era->logs().at(era->own());
+  const OriginLog& log = era->logs().at(era->logs().own());
   OriginSeq spread;
   for (const auto& other : machines_) {
     const Era* const theirs = other->serving() ? other->replica()->era(raft.group()) : nullptr;
     if (theirs == nullptr || theirs->era() != era->era()) return seen.overfull_since.reset();
-    if (theirs != era) spread = std::max(spread, theirs->have().Of(era->own()));
+    if (theirs != era) spread = std::max(spread, theirs->logs().have().Of(era->logs().own()));
   }
   const std::uint64_t bytes = log.BytesAfter(spread);
   const std::size_t voters = raft.configuration().incoming.size();

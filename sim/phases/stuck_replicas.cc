@@ -35,10 +35,10 @@ void StuckReplicaMonitor::LookAtPair(GroupId group, const Machine& machine, cons
     OnBehind({group, machine.id(), source.id(), OriginId()}, raft.applied().value() << 20 | chunks);
   }
   if (era == nullptr || their_era == nullptr || era->era() != their_era->era() ||
-      era->is_fenced() || raft.needs_state() || !raft.configuration().IsMember(source.id()))
+      era->fence().is_fenced() || raft.needs_state() || !raft.configuration().IsMember(source.id()))
     return;
-  for (const auto& [origin, log] : their_era->logs()) {
-    const OriginSeq held = era->have().Of(origin);
+  for (const auto& [origin, log] : their_era->logs().all()) {
+    const OriginSeq held = era->logs().have().Of(origin);
     if (held < log.durable()) OnBehind({group, machine.id(), source.id(), origin}, held.value());
   }
 }

@@ -123,7 +123,7 @@ TEST(Absence, OutsideTheCutItTakesASnapshotAndHasNotDiverged) {
   for (int i = 0; i < 2000 && !outage.cluster.raft(kC).needs_state(); ++i) outage.Step();
   ASSERT_TRUE(outage.cluster.raft(kC).needs_state());
   EXPECT_EQ(outage.cluster.raft(kC).state_fault(), StateFault::kNone);
-  EXPECT_FALSE(outage.cluster.host(kC)->replica().era(kGroup)->spoiled());
+  EXPECT_FALSE(outage.cluster.host(kC)->replica().era(kGroup)->state().has_diverged());
   outage.HealAndSettle();
   EXPECT_NE(outage.generation_of_c(), before);
   EXPECT_TRUE(outage.Has(kB, "late"));

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "engine/eventual/era_members.h"
+#include "engine/eventual/own_entries.h"
 #include "engine/eventual/token.h"
 #include "tests/cluster/cluster.h"
 
@@ -236,12 +238,12 @@ TEST_F(Eventual, WhoWasRestartedLearnsFromTheLogThatNothingIsLeft) {
   Do(kA, Write(Put{"k", "v"}));
   Do(kB, Write(Delete{"k"}));
   cluster.Run(Seconds(30));
-  const Stamp deleted = cluster.host(kA)->replica().era(carts)->horizon();
+  const Stamp deleted = cluster.host(kA)->replica().era(carts)->collector().horizon();
   EXPECT_GT(deleted, Stamp());
   for (const NodeId node : {kA, kB, kC}) cluster.Restart(node);
   cluster.Run(Seconds(30));
   for (const NodeId node : {kA, kB, kC})
-    EXPECT_GE(cluster.host(node)->replica().era(carts)->horizon(), deleted);
+    EXPECT_GE(cluster.host(node)->replica().era(carts)->collector().horizon(), deleted);
 }
 
 class EventualInParts : public Eventual {
@@ -293,10 +295,10 @@ class EventualShortLogs : public Eventual {
     Do(kC, Write(Put{"own", "meanwhile"}));
   }
   void ExpectAllEverywhere() {
-    const VersionVector all = EraAt(kA).have();
+    const VersionVector all = EraAt(kA).logs().have();
     for (const NodeId node : {kA, kB, kC}) {
-      EXPECT_EQ(EraAt(node).have(), all);
-      EXPECT_EQ(EraAt(node).durable(), all);
+      EXPECT_EQ(EraAt(node).logs().have(), all);
+      EXPECT_EQ(EraAt(node).logs().durable(), all);
       EXPECT_EQ(ValueAt(node, Key(0)), "v");
       EXPECT_EQ(ValueAt(node, Key(19)), "v");
       EXPECT_EQ(ValueAt(node, "own"), "meanwhile");
@@ -319,8 +321,8 @@ TEST_F(EventualShortLogs, WhoIsAwayForLongFillsNoLogsAndIsSentAStateWhenItIsBack
 TEST_F(EventualShortLogs, WhoWaitsForAStateWaitsForItAfterARestart) {
   MissMuch();
   cluster.Heal();
-  while (EraAt(kC).have().Of(OriginId(1)) == OriginSeq()) cluster.Run(Milliseconds(1));
-  EXPECT_EQ(EraAt(kC).durable().Of(OriginId(1)), OriginSeq());
+  while (EraAt(kC).logs().have().Of(OriginId(1)) == OriginSeq()) cluster.Run(Milliseconds(1));
+  EXPECT_EQ(EraAt(kC).logs().durable().Of(OriginId(1)), OriginSeq());
   EXPECT_EQ(ValueAt(kC, "own"), "meanwhile");  // it goes on with what it has
   cluster.Run(Milliseconds(1));
   cluster.Restart(kC);
@@ -340,7 +342,7 @@ TEST_F(EventualShortLogs, WhoWasAwayPromisesForDeletesThatItHasMissed) {
   }
   cluster.Heal();
   cluster.Run(Seconds(30));
-  for (const NodeId node : {kA, kB, kC}) EXPECT_GE(EraAt(node).horizon(), deleted);
+  for (const NodeId node : {kA, kB, kC}) EXPECT_GE(EraAt(node).collector().horizon(), deleted);
 }
 
 TEST_F(EventualShortLogs, WhoIsAwayShortlyIsCaughtUpByEntries) {
@@ -373,7 +375,7 @@ TEST_F(Eventual, AnOlderWriteOfWhoWasAwayBringsNothingBack) {
 TEST_F(Eventual, WhereNothingIsDeletedNothingIsSaid) {
   Do(kA, Write(Put{"k", "v"}));
   cluster.Run(Seconds(30));
-  const VersionVector& held = cluster.host(kB)->replica().era(carts)->have();
+  const VersionVector& held = cluster.host(kB)->replica().era(carts)->logs().have();
   EXPECT_EQ(held.origins().size(), 1u);  // no promises
   EXPECT_EQ(held.origins()[0].seq, OriginSeq(1));
 }
@@ -441,7 +443,8 @@ TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
   const auto accepts = [&](const OriginPlace& tip) {
     const EraHave report{.have = {}, .tips = {{former, tip}}};
     lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-    return lone.era.AcceptsStateOf(kB, true, [](OriginId) { return true; });
+    return lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB,
+                                              {true, [](OriginId) { return true; }});
   };
   EXPECT_FALSE(accepts({OriginSeq(4), Stamp(40), Digest{2}}));
   EXPECT_TRUE(accepts(last));
@@ -455,12 +458,12 @@ TEST(EraAlone, AnOlderOrUncachedTipDoesNotShowTheBranchOfAState) {
   lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
   VersionVector state;
   state.Raise(origin, OriginSeq(6));
-  EXPECT_FALSE(lone.era.HasTipsUpTo(kB, state));
+  EXPECT_FALSE(HasTipsUpTo(lone.era.logs(), lone.era.reports(), kB, state));
   for (const std::uint64_t seq : {5U, 6U, 10U}) {
     const OriginPlace tip = seq == 10 ? last : OriginPlace{OriginSeq(seq), Stamp(seq), Digest{2}};
     const EraHave report{.have = {}, .tips = {{origin, tip}}};
     lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-    EXPECT_EQ(lone.era.HasTipsUpTo(kB, state), seq == 10);
+    EXPECT_EQ(HasTipsUpTo(lone.era.logs(), lone.era.reports(), kB, state), seq == 10);
   }
 }
 
@@ -473,8 +476,10 @@ TEST(EraAlone, OnlyALearnerAcceptsAStateOfAnOlderBranch) {
   const EraHave report{.have = {}, .tips = {{forked, {last.seq, Stamp(40), Digest{2}}}}};
   lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
   const auto is_own = [](OriginId) { return false; };
-  EXPECT_FALSE(lone.era.AcceptsStateOf(kB, true, is_own));
-  EXPECT_TRUE(lone.era.AcceptsStateOf(kB, true, is_own, /*is_voter=*/false));
+  EXPECT_FALSE(
+      lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB, {true, is_own}));
+  EXPECT_TRUE(lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB,
+                                                 {true, is_own, /*is_voter=*/false}));
 }
 
 TEST(EraAlone, AWriteWaitsUntilRepublishedEntriesAreMerged) {
@@ -484,7 +489,7 @@ TEST(EraAlone, AWriteWaitsUntilRepublishedEntriesAreMerged) {
   const EraOut before = lone.Step(true, [&](EraContext& context) {
     context.own = own;
     const OriginEntry entry{Stamp(1), {}};
-    lone.era.Republish(context, {&entry, 1});
+    Republish(context, lone.era.core(), lone.era.writes(), {&entry, 1});
     lone.era.OnPersisted(context.write);
     lone.era.OnWrite(context, {RequestId(1), {}, kOneCopy, {}, context.now + Seconds(1)});
   });
@@ -540,7 +545,7 @@ TEST(EraAlone, CountsOnlyDurableEntriesAsRetained) {
   lone.options.drop_every = 2;
   lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
   const EraOut out = lone.Step(true, [&](EraContext& context) {
-    lone.era.OnMessage(context, kB, EraHave{.have = lone.era.durable()});
+    lone.era.OnMessage(context, kB, EraHave{.have = lone.era.logs().durable()});
     lone.era.OnWrite(context,
                      {.request = RequestId(1), .command = {}, .seen = {}, .deadline = kNever});
   });
@@ -548,7 +553,7 @@ TEST(EraAlone, CountsOnlyDurableEntriesAsRetained) {
   lone.Step(true, [&](EraContext& context) {
     lone.era.OnPrepared(context, out.prepares[0].stamp, Payload(EncodeWrites({})), {});
   });
-  ASSERT_EQ(lone.era.have().Of(own.origin), OriginSeq(11));
+  ASSERT_EQ(lone.era.logs().have().Of(own.origin), OriginSeq(11));
   const auto released = [&] { return lone.Look(true).release.value().upto.Of(own.origin); };
   EXPECT_EQ(released(), OriginSeq(7));
   lone.era.OnPersisted(PersistSeq(1));
@@ -656,7 +661,7 @@ TEST(EraAlone, WhoSendsEntriesHoldsOnlyThoseBeforeThemThatItSaidItHolds) {
           context, kB,
           EraEntries{OriginId(2), lone.era.logs().at(OriginId(2)).last(), {entry}, false});
     });
-    return lone.era.HeldBy({kB}, 0)->Of(OriginId(2));
+    return HeldTogether(lone.era.core(), {kB}, 0)->Of(OriginId(2));
   };
   EXPECT_EQ(held_after(3), OriginSeq(3));
   EXPECT_EQ(held_after(11), OriginSeq(12));

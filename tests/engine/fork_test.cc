@@ -100,8 +100,8 @@ class ForkedCluster {
     for (const NodeId node : {kA, kB, kC}) {
       SCOPED_TRACE(node.value());
       EXPECT_FALSE(HasAlarm(node));
-      EXPECT_EQ(Render(ReplicaOf(node).era(kEventual)->merged()),
-                Render(ReplicaOf(kA).era(kEventual)->have()));
+      EXPECT_EQ(Render(ReplicaOf(node).era(kEventual)->logs().merged()),
+                Render(ReplicaOf(kA).era(kEventual)->logs().have()));
       EXPECT_EQ(nodes.host(node)->machine(kEventual)->row_digest(),
                 nodes.host(kA)->machine(kEventual)->row_digest());
       for (const auto& [key, value] : expected_) ASSERT_EQ(Read(node, key), value) << key;
@@ -155,7 +155,7 @@ TEST(Fork, BothBranchesSpreadWhicheverIsLonger) {
       EXPECT_TRUE(cluster.HasAlarm(kC));
       EXPECT_EQ(cluster.HasAlarm(kA) || cluster.HasAlarm(kB), after_restore > 0);
       cluster.ExpectHealed();
-      EXPECT_EQ(cluster.ReplicaOf(kC).era(kEventual)->own(), OriginId(4));
+      EXPECT_EQ(cluster.ReplicaOf(kC).era(kEventual)->logs().own(), OriginId(4));
     }
   }
 }
@@ -240,14 +240,14 @@ TEST(Fork, AnUnreadableBranchIsGivenUpOnlyIfAllOfItWasRepublished) {
     for (int i = 0; i < 6; ++i) cluster.Write(kC, "overwritten", std::to_string(i));
     nodes.Heal();
     const Era& era = *cluster.ReplicaOf(kC).era(kEventual);
-    const auto count = [&era] { return era.have().Of(OriginId(4)).value(); };
+    const auto count = [&era] { return era.logs().have().Of(OriginId(4)).value(); };
     for (int step = 0; step < 100'000 && count() < republished; ++step) {
       bool has_moved = nodes.Deliver(0);
       for (const NodeId node : {kA, kB, kC}) has_moved |= nodes.Sync(node) || nodes.Work(node);
       if (!has_moved) nodes.Pass(Milliseconds(10));
     }
     ASSERT_EQ(count(), republished);
-    ASSERT_FALSE(era.IsAdopted(OriginId(3)));
+    ASSERT_FALSE(era.branches().IsAdopted(OriginId(3)));
     nodes.Crash(kC, nodes.log(kC).unsynced());
     for (std::uint64_t entry = 4; entry <= 9; ++entry)
       nodes.log(kC).Damage(kEventual, entry, OriginId(3));
@@ -287,7 +287,7 @@ TEST(Fork, RepublishedWritesLoseToLaterOnesAndBringNoDeletedKeyBack) {
   cluster.WriteMany(kC, "forgotten", 2);
   cluster.Erase(kA, "deleted");
   cluster.nodes.Run(Seconds(3));
-  ASSERT_NE(cluster.ReplicaOf(kA).era(kEventual)->horizon(), Stamp());
+  ASSERT_NE(cluster.ReplicaOf(kA).era(kEventual)->collector().horizon(), Stamp());
   cluster.BootAlone(kC, copy);
   cluster.Write(kC, "overwritten", "old");
   cluster.Write(kC, "forgotten0", "new");
@@ -523,12 +523,12 @@ TEST(Fork, ASnapshotOfTheOtherBranchStaysRefusedAfterAReconnect) {
   ASSERT_TRUE(nodes.raft(kA, kEventual).incoming());
   const NodeId sender = nodes.raft(kA, kEventual).incoming()->from;
   const Era& era = *cluster.ReplicaOf(kA).era(kEventual);
-  for (int i = 0; i < 200 && era.CountAdoptedBy(sender) == 0; ++i) {
+  for (int i = 0; i < 200 && era.reports().CountAdoptedBy(sender) == 0; ++i) {
     cluster.RunLosing(Milliseconds(10), [](const Cluster::Packet& packet) {
       return packet.to == kA && std::holds_alternative<SnapshotChunk>(packet.message.message);
     });
   }
-  ASSERT_EQ(era.CountAdoptedBy(sender), 1);
+  ASSERT_EQ(era.reports().CountAdoptedBy(sender), 1);
   nodes.Isolate(kA);
   nodes.Link(kA, sender);
   nodes.Run(Seconds(4));
@@ -580,7 +580,7 @@ TEST(Fork, ATokenOfARetiredOriginCountsWhileItsNodeMayStillWrite) {
   cluster.nodes.Run(Seconds(3));
   // Its origin is retired, but node C is cut off before it learns of that.
   const NodeId leader = cluster.nodes.LeaderOf(kSystemGroup);
-  const OriginId retired = cluster.ReplicaOf(kC).era(kEventual)->own();
+  const OriginId retired = cluster.ReplicaOf(kC).era(kEventual)->logs().own();
   cluster.nodes.Isolate(kC);
   cluster.nodes.Feed(leader, FrameReceived{kC,
                                            cluster.ReplicaOf(leader).peers().SessionOf(kC),
@@ -604,7 +604,9 @@ TEST(Fork, TombstonesWaitForEveryTipOfARetiredOrigin) {
   const auto has_tips = [other](const Cluster::Packet& packet) {
     return packet.from == other && HasTips(packet);
   };
-  const auto horizon = [&] { return cluster.ReplicaOf(leader).era(kEventual)->horizon(); };
+  const auto horizon = [&] {
+    return cluster.ReplicaOf(leader).era(kEventual)->collector().horizon();
+  };
   const Stamp before = horizon();
   cluster.Erase(leader, "forgotten");
   cluster.nodes.Restart(other);

@@ -304,7 +304,7 @@ TEST_F(SpoiledRows, AreReplacedByTheStateOfAnother) {
     Spoil(node);
     cluster.Run(Seconds(4));
     EXPECT_GT(cluster.host(node)->machine(kSpace)->space().generation, before);
-    EXPECT_FALSE(cluster.host(node)->replica().era(kSpace)->spoiled());
+    EXPECT_FALSE(cluster.host(node)->replica().era(kSpace)->state().has_diverged());
     EXPECT_EQ(RowsAt(kA), RowsAt(kB));
     EXPECT_EQ(RowsAt(kA), RowsAt(kC));
     EXPECT_EQ(ValueAt(node, "k"), "later");

@@ -144,7 +144,7 @@ TEST_F(Repair, AnEntryOfAnOriginIsFetched) {
   CreateEventual();
   for (const char* key : {"a", "b", "c"}) Write(kB, key, kEventual);
   cluster_.Run(Seconds(1));
-  const OriginId origin = ReplicaOf(kB).era(kEventual)->own();
+  const OriginId origin = ReplicaOf(kB).era(kEventual)->logs().own();
   cluster_.log(kA).Damage(kEventual, 1, origin);
   cluster_.log(kB).Damage(kEventual, 2, origin);
   cluster_.log(kC).Damage(kEventual, 3, origin);
@@ -161,7 +161,7 @@ TEST_F(Repair, AnIntactEntryAfterAHoleIsNotTakenForLost) {
   cluster_.Run(Seconds(1));
   cluster_.Isolate(kC);
   Write(kC, "alone", kEventual);
-  cluster_.log(kC).Damage(kEventual, 1, ReplicaOf(kC).era(kEventual)->own());
+  cluster_.log(kC).Damage(kEventual, 1, ReplicaOf(kC).era(kEventual)->logs().own());
   cluster_.Restart(kC);
   cluster_.Run(Seconds(5));
   cluster_.Heal();
@@ -185,7 +185,9 @@ class UncachedRepair : public Repair {
     cluster_.Heal();
     cluster_.Run(Seconds(20));
   }
-  std::uint64_t LastEntry() { return ReplicaOf(kC).era(kEventual)->have().Of(OriginId(3)).value(); }
+  std::uint64_t LastEntry() {
+    return ReplicaOf(kC).era(kEventual)->logs().have().Of(OriginId(3)).value();
+  }
 };
 
 TEST_F(UncachedRepair, ALongGapIsFilledFromPeersAndRows) {

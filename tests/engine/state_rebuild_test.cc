@@ -48,7 +48,7 @@ class Rebuild : public testing::Test {
     const Era* const era = cluster_->host(node)->replica().era(group_);
     if (era == nullptr) return cluster_->raft(node, group_).log().start().entry.index > Index();
     return std::ranges::any_of(
-        era->logs(), [](const auto& log) { return log.second.dropped().seq > OriginSeq(); });
+        era->logs().all(), [](const auto& log) { return log.second.dropped().seq > OriginSeq(); });
   }
   Outcome OutcomeOf(RequestId id) {
     for (int i = 0; i < 300 && cluster_->AnswerTo(id) == nullptr; ++i)

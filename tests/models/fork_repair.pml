@@ -84,7 +84,7 @@ inline Copy(to, from) {
 inline Sync() { Copy(me.disk, mine) }
 
 /* The state merges the entries whose sequence numbers it has not reached.
-   Code: Era::MergeDue */
+   Code: MergeFeed::StartMerges */
 inline SyncAndMerge() {
   at = mine.start;
   do
@@ -99,7 +99,7 @@ inline EndJob(a, b) {
   TRY(node[a].job_peer == b -> node[a].job_peer = 0; node[a].job_tip = 0; node[a].job_done = 0)
 }
 
-/* Code: Era::OnFork */
+/* Code: BranchTracker::OnFork */
 inline AddFork(a, b) { node[a].peers[b].forked = true; lost_own_entries = lost_own_entries || OWNS(a) }
 
 /* Code: Forks::RemovePeer, Forks::RemoveOrigin */
@@ -113,7 +113,7 @@ inline CountForks() { held = 0; EACH_NODE(i) { held = held + me.peers[i].forked 
 
 /* ---- writes and gossip ---- */
 
-/* Code: Era::MayWrite, Era::OnPrepared */
+/* Code: BranchTracker::AllowsWrites, Era::OnPrepared */
 inline Write() {
   if :: n == MAKER && !lost_own_entries && !me.job_tip ->
     if
@@ -124,7 +124,7 @@ inline Write() {
   :: else fi
 }
 
-/* Code: Era::OnPull, Era::OnEntries, OriginLog::Look, Era::Skip */
+/* Code: EntrySender::OnPull, EntryReceiver::OnEntries, OriginLog::Look, SkipReleased */
 inline Fetch(is_reply_delivered) {
   if :: SIZE(theirs.last) > SIZE(mine.last) && !(theirs.adopted && LACKS(theirs)) ->
     if
@@ -144,7 +144,7 @@ inline Fetch(is_reply_delivered) {
   :: else fi
 }
 
-/* Code: ForkRepair::Yields, Era::BranchAdoptedByPeer */
+/* Code: ForkRepair::Yields, PeerReports::BranchAdoptedByPeer */
 #define maker node[MAKER].memory
 #define AGREES_WITH_MAKER (!is_maker_lost && maker.adopted && !LACKS(maker) && maker.last == theirs.last && BUG != YIELDS_ONLY_TO_ADOPTERS)
 #define REPLACES_MAKER ((is_maker_lost || SILENCE) && mine.last > theirs.last && BUG != WAITS_FOR_LOST_MAKER)
@@ -153,7 +153,7 @@ inline Fetch(is_reply_delivered) {
                 ((theirs.adopted || AGREES_WITH_MAKER) && BUG != ONLY_MAKER_YIELDS) || BUG == EVERY_NODE_YIELDS)
 
 /* A tip shows an adoption before that is durable.
-   Code: Era::Notify, Era::OnHave, Era::OnTips, Forks::Compare */
+   Code: SendReportIfDue, Era::OnReport, BranchTracker::CompareTip, Forks::Compare */
 inline ReceiveTip() {
   TRY(peer.has_adopted -> RemoveFork(p));
   peer.same_branch = false;
@@ -174,7 +174,7 @@ inline ReceiveTip() {
 }
 
 /* The peers still count the maker's reports from before the restore.
-   Code: Era::HeldEverywhere, Era::OnMapFlushed */
+   Code: HeldEverywhere, LogTrimmer::OnFlushed */
 inline Compact() {
   if :: COMPACTION && mine.start != mine.last && !LACKS(mine) && SUBSET(mine.last, OLD_BRANCH) ->
     CountForks();
@@ -214,7 +214,7 @@ inline Compare() {
   :: else fi
 }
 
-/* Code: ForkRepair::Republish, Era::Republish */
+/* Code: ForkRepair::Republish, Republish */
 inline Republish() {
   if :: me.job_done && me.job_done != mine.last && !OWNS(n) ->
     next = NEXT(me.job_done, mine.last);
@@ -237,7 +237,7 @@ inline Adopt() {
   :: else fi
 }
 
-/* Code: Era::AcceptsStateOf */
+/* Code: BranchTracker::AcceptsStateOf */
 #define ACCEPTS_STATE ((peer.same_branch && !peer.forked) || BUG == ANY_SNAPSHOT || (BUG == ANY_SNAPSHOT_AFTER_SKIP && !mine.adopted))
 
 /* Code: Raft::RequestChunk, Raft::OnSnapshotChunk */
@@ -245,7 +245,7 @@ inline ReceiveSnapshot() {
   TRY(LACKS(mine) && !LACKS(theirs) -> me.snapshot_from = p; me.snapshot = theirs.rows; me.was_held = !ACCEPTS_STATE)
 }
 
-/* Code: ModeTracker::HelpInstall, Era::GoesOnBehind, Era::Begin */
+/* Code: ModeTracker::HelpInstall, LogSet::FitOf, Era::Begin */
 inline Install() {
   if :: me.snapshot && me.snapshot_from == p && ACCEPTS_STATE && SIZE(me.snapshot) <= SIZE(mine.last) ->
     TRY(SIZE(me.snapshot) >= SIZE(mine.start) && !(me.was_held && theirs.adopted && BUG != KEEPS_HELD_SNAPSHOT) ->

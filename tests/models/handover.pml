@@ -50,7 +50,7 @@ inline Write() {
 }
 
 /* The write is acknowledged, also if the state was lost meanwhile.
-   Code: Era::OnPersisted, Era::ResolveHeld */
+   Code: Era::OnPersisted, OwnWrites::Acknowledge */
 inline Sync() {
   TRY(n == LEAVER && is_unsynced -> is_unsynced = false; me.held[OWN]++)
 }
@@ -61,19 +61,19 @@ inline Crash() {
 }
 
 /* The leaver sends entries with or without a state. A member without one takes only those of a snapshot.
-   Code: Era::Push, Era::ServePulls, Era::OnEntries */
+   Code: EntrySender::Push, EntrySender::ServePulls, EntryReceiver::OnEntries */
 inline Fetch(origin) {
   TRY(!me.is_lost && me.held[origin] < leaver.held[origin] -> me.held[origin]++)
 }
 
-/* Code: Era::OnMapFlushed */
+/* Code: LogTrimmer::OnFlushed */
 inline Compact(origin) {
   n != 0 && !me.is_lost && !me.is_compacted[origin] ->
   all = true; EACH_NODE(i) { all = all && node[i].held[origin] > 0 };
   me.is_compacted[origin] = all
 }
 
-/* Code: Era::DiscardBase */
+/* Code: Era::DiscardState */
 inline LoseState() {
   n != 0 && !me.is_lost -> me.is_lost = true
 }
@@ -89,7 +89,7 @@ inline InstallSnapshot() {
   fi
 }
 
-/* Code: Era::MayRepublish, Era::Adopt */
+/* Code: MayRepublish, Era::Adopt */
 inline Republish() {
   if
   :: n == LEAVER && has_branch && !is_unsynced && !(me.is_lost && BUG == REPUBLISH_NEEDS_STATE) ->
@@ -107,14 +107,14 @@ inline Apply() {
 #define IS_HIDDEN(origin) (me.is_lost && me.is_compacted[origin] && \
   (BUG == HIDES_COMPACTED_LOGS || BUG == REPORTS_ONLY_OWN_LOG && (n != LEAVER || origin != OWN)))
 
-/* Code: Era::durable, Era::FollowMembers, Era::Notify, Era::OnHave, Era::OnTips */
+/* Code: LogSet::durable, MayReportEpoch, SendReportIfDue, Era::OnReport, BranchTracker::CompareTip */
 inline Report() {
   EACH_ORIGIN(o) { TRY(!IS_HIDDEN(o) -> me.reported[o] = me.held[o]) };
   TRY(n != LEAVER || me.applied == VOTER || !is_unsynced || BUG == REPORTS_EPOCH_EARLY -> me.reported_epoch = me.applied);
   TRY(n == LEAVER -> knows_fork = has_branch)
 }
 
-/* Code: Era::ForgetReports */
+/* Code: PeerReports::Forget */
 inline Reconnect() {
   n != 0 -> me.reported_epoch = 0; EACH_ORIGIN(o) { me.reported[o] = 0 }
 }

@@ -74,7 +74,7 @@ hidden byte i, set, unfenced, missing, pass, is_healed;
 #define NEEDS_SNAPSHOT (mode.absent && me.applied < last && ENDS_ERA && \
                         (me.preparing || HAVE != (entries[me.applied + 1].rows & of_era[mode.era])))
 
-/* Code: Era::IsClosed, Era::IsStill */
+/* Code: SwitchProgress::OwnDrain, IsSettled */
 #define IS_CLOSED (mode.fence && (!me.preparing || BUG == CLOSED_WHILE_PREPARING) && (DURABLE == HAVE || BUG == CLOSED_WHILE_UNSYNCED))
 #define IS_STILL (IS_CLOSED && SUBSET(HAVE, me.rows) && (mode.phase != DRAINING || HAVE == mode.cut))
 
@@ -115,7 +115,7 @@ inline Command() {
   :: else fi
 }
 
-/* Code: PlanSwitchStep, AbsenteeBlocker, Era::NotFenced, Era::Cut, Era::NotAt, Follow */
+/* Code: PlanSwitchStep, AbsenteeBlocker, SwitchProgress::NotClosed, SwitchFence::HeldByParticipants, SwitchProgress::NotDrainedTo, Follow */
 #define HAS_REPORTED(i) (reports[i].fence == mode.fence || (BUG == OLD_REPORT_COUNTS && reports[i].fence))
 inline Lead() {
   if :: mode.change && !HAS(mode.absent, n) && (2 * SIZE(mode.absent) < NODES || BUG == MINORITY_COMPLETES) &&
@@ -146,7 +146,7 @@ inline Lead() {
 }
 
 /* The entry that ends an era waits until the state has merged its writes.
-   Code: ModeTracker::OnEntryWaits, Era::CheckWaiting, ModeTracker::OnModeChanged, Era::Abandon */
+   Code: ModeTracker::OnEntryWaits, ApplyGate::Check, ModeTracker::OnModeChanged, Era::Abandon */
 inline Apply() {
   if :: me.applied < last && (!NEEDS_SNAPSHOT || BUG == ABSENTEE_KEEPS_ROWS) &&
         (!ENDS_ERA || SUBSET(entries[me.applied + 1].rows, me.rows | COMMAND) || BUG == COMPLETES_UNMERGED) ->
@@ -164,7 +164,7 @@ inline Apply() {
 
 /* ---- an eventual era ---- */
 
-/* Code: Era::OnWrite, Era::Accept */
+/* Code: Era::OnWrite, OwnWrites::Prepare */
 inline Accept() {
   if :: mode.phase != STRONG && (!mode.fence || BUG == WRITES_WHEN_FENCED) && (!REPLAYS || BUG == WRITES_IN_REPLAY) ->
     set = BIT(WRITES) - 1;
@@ -178,14 +178,14 @@ inline Accept() {
 inline Prepared() { set = LOWEST(me.preparing); me.have = me.have | set; me.preparing = me.preparing & ~set }
 
 /* A write is acknowledged, sent and merged only once it is durable.
-   Code: Era::OnPersisted, Era::Answer */
+   Code: Era::OnPersisted, OwnWrites::Reply */
 inline Sync() { me.disk_have = me.have; me.disk_acted = me.acted; TRY(ABSENT -> acked = acked | me.have) }
 
-/* Code: Era::MergeDue */
+/* Code: MergeFeed::StartMerges */
 inline Merge() { me.rows = me.rows | (BUG == MERGES_OTHER_ERA -> me.disk_have : DURABLE) }
 
 /* A fenced node accepts only what the cut or a fenced participant names.
-   Code: EraTable::OnGossip, Era::OnEntries, Era::NoteClosed */
+   Code: EraTable::OnGossip, EntryReceiver::OnEntries, SwitchFence::AcceptEntriesOf */
 inline Fetch() {
   if :: !REPLAYS ->
     set = (mode.fence -> mode.cut : 255); missing = 0;
@@ -197,7 +197,7 @@ inline Fetch() {
   :: else fi
 }
 
-/* Code: Era::Notify, EmitEraMessages, Era::OnHave */
+/* Code: SendReportIfDue, EmitEraMessages, Era::OnReport */
 inline Report() {
   if :: IS_CLOSED && mode.fence >= reports[n].fence && (me.disk_acted == me.acted || BUG == REPORTS_BEFORE_SYNC) ->
     TRY(mode.fence > reports[n].fence -> reports[n].fence = mode.fence; reports[n].still_at = 0);

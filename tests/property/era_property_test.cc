@@ -179,11 +179,13 @@ class Town {
   }
   void Flush(std::size_t i) {
     Node& node = at(i);
-    node.era->OnFlushStarted();
+    node.era->trimmer().OnFlushStarted(node.era->core());
     node.flushed_rows = node.rows;
     node.flushed = node.merged;
     node.flushed_collected = node.collected;
-    Step(node, [&](EraContext& context) { node.era->OnMapFlushed(context); });
+    Step(node, [&](EraContext& context) {
+      node.era->trimmer().OnFlushed(context, node.era->core().logs, node.era->branches().forks());
+    });
   }
   void Pass(Duration span) {
     now_ = now_ + span;
@@ -249,8 +251,8 @@ class Town {
       const bool equal = std::all_of(nodes_.begin(), nodes_.end(), [&](const Node& node) {
         if (&node == &nodes_[outside % size()] && outside < size() && size() > 1) return true;
         return node.collected == collects_.size() && node.merged == first.merged &&
-               node.era->have() == first.era->have() && node.era->merged() == node.era->have() &&
-               node.era->pending() == 0;
+               node.era->logs().have() == first.era->logs().have() &&
+               node.era->logs().merged() == node.era->logs().have() && node.era->pending() == 0;
       });
       if (equal && round > 0) return true;
       Pass(Milliseconds(100));
@@ -316,10 +318,10 @@ class Town {
                        .write = Next(node.last_write),
                        .has_space = true,
                        .out = out};
-    const VersionVector before = node.era->have();
+    const VersionVector before = node.era->logs().have();
     act(context);
     node.era->Finish(context);
-    RC_ASSERT(node.era->have().Covers(before));
+    RC_ASSERT(node.era->logs().have().Covers(before));
     RC_ASSERT(out.forked.empty());
     RC_ASSERT(out.malformed == 0);
     reached.ahead += out.refused_ahead;
@@ -436,7 +438,7 @@ class Town {
     reached.pulls += std::holds_alternative<EraPull>(message) ? 1 : 0;
     if (const auto* have = std::get_if<EraHave>(&message)) {
       reached.gaps += have->gap ? 1 : 0;
-      RC_ASSERT(node.era->ready());
+      RC_ASSERT(node.era->state().is_ready());
       for (const OriginAt& at : have->have.origins()) {
         const auto log = node.disk.find(at.origin);
         RC_ASSERT(log != node.disk.end() && log->second.size() >= at.seq.value());
@@ -478,7 +480,7 @@ class Town {
     node.offered = true;
     const Collect collect = collects_[node.collected];
     Step(node, [&](EraContext& context) {
-      node.era->OnCollect(context, Index(node.collected + 1), collect);
+      node.era->OnEntryWaits(context, Index(node.collected + 1), collect);
     });
   }
 

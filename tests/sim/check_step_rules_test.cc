@@ -121,7 +121,7 @@ TEST(StepRules, ACollectionMustWaitForItsEntries) {
     return c.Pretend(Wakeup{}, {Apply{kGroup, Generation(1), {}, Index(1), {entry}}});
   };
   EXPECT_EQ(collect({}), "");
-  EXPECT_EQ(collect(c.node.replica().era(kGroup)->have()), "STEP-5");
+  EXPECT_EQ(collect(c.node.replica().era(kGroup)->logs().have()), "STEP-5");
 }
 
 TEST(StepRules, ARoundEndsWithItsLink) {

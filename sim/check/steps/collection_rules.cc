@@ -9,12 +9,12 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
   const Raft& raft = step.raft;
   kCollectionRule(step, raft.configuration_index() <= raft.applied(),
                   "collects before it knows all writers");
-  if (collect.upto <= step.era->horizon()) return;  // a further page
+  if (collect.upto <= step.era->collector().horizon()) return;  // a further page
   VersionVector older;
   for (const auto& [origin, stamps] : ledger.stamps) {
     const auto count = std::ranges::upper_bound(stamps, collect.upto) - stamps.begin();
     older.Raise(origin, std::min(OriginSeq(static_cast<std::uint64_t>(count)),
-                                 step.era->have().Of(origin)));
+                                 step.era->logs().have().Of(origin)));
   }
   kCollectionRule(step, collect.needs.Covers(older), "collects up to ", collect.upto,
                   " without naming all entries up to there");
@@ -26,10 +26,10 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
                     " may refresh a key without having seen its tombstone");
   }
   for (const auto& [dot, seen] : ledger.refreshes)
-    kCollectionRule(step,
-                    seen.Covers(older) || collect.needs.Holds(dot) || !step.era->have().Holds(dot),
-                    "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
-                    ", which has not seen all that is collected");
+    kCollectionRule(
+        step, seen.Covers(older) || collect.needs.Holds(dot) || !step.era->logs().have().Holds(dot),
+        "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
+        ", which has not seen all that is collected");
 }
 
 void CheckRelease(const GroupStep& step, VersionVector released, const VersionVector& earlier) {
@@ -47,16 +47,17 @@ void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVecto
   for (const Entry& entry : apply.entries) {
     if (entry.kind == EntryKind::kCollect) {
       const Collect collect = DecodeCollect(entry.payload.bytes()).value_or(Collect());
-      kCollectionRule(step,
-                      apply.entries.size() == 1 && (collect.era != step.era->era() ||
-                                                    step.era->merged().Covers(collect.needs)),
-                      "applies a collection before it has merged what that names");
+      kCollectionRule(
+          step,
+          apply.entries.size() == 1 &&
+              (collect.era != step.era->era() || step.era->logs().merged().Covers(collect.needs)),
+          "applies a collection before it has merged what that names");
     } else if (entry.kind == EntryKind::kRelease) {
       const Release release = DecodeRelease(entry.payload.bytes()).value_or(Release());
       if (release.era != step.era->era() || step.raft.replays() ||
           step.raft.configuration().Members().size() == 1)
         continue;
-      kCollectionRule(step, step.era->merged().Covers(release.upto),
+      kCollectionRule(step, step.era->logs().merged().Covers(release.upto),
                       "applies a release before it has merged what that names");
       released.Join(release.upto);
     }
@@ -75,18 +76,18 @@ void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLe
     of_era.epochs[self] = std::max(of_era.epochs[self], report->members);
     of_era.floors[self].Join(report->refresh_floor.value_or(report->have));
   });
-  if (step.era == nullptr || !step.era->is_fenced() || step.installs_state()) {
+  if (step.era == nullptr || !step.era->fence().is_fenced() || step.installs_state()) {
     horizon_at_fence_.reset();
   } else {
-    const Stamp horizon = step.era->horizon();
+    const Stamp horizon = step.era->collector().horizon();
     kCollectionRule(step, std::exchange(horizon_at_fence_, horizon).value_or(horizon) == horizon,
                     "counts on a collection that its fence has voided");
   }
   if (step.era == nullptr || step.may_have_forks || !step.eras.IsTracked(step.era_id())) return;
   CollectionLedger& ledger = ledgers[step.era_id()];
-  step.Emitted<Prepare>([&](const Prepare&) { merged_.Join(step.era->merged()); });
+  step.Emitted<Prepare>([&](const Prepare&) { merged_.Join(step.era->logs().merged()); });
   step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
-    if (append.era == step.era->era() && append.origin == step.era->own())
+    if (append.era == step.era->era() && append.origin == step.era->logs().own())
       OnAppend(step, append, ledger);
   });
   step.Emitted<Apply>([&](const Apply& apply) { CheckCleanupIsReady(step, apply, released_); });

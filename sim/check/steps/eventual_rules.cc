@@ -9,11 +9,11 @@ void CheckEventualWrites(const GroupStep& step) {
   const Era& era = *step.era;
   const Raft& raft = step.raft;
   const bool is_fenced = raft.mode().phase > quorate::Phase::kPredrain;
-  for (const auto& [origin, log] : era.logs())
+  for (const auto& [origin, log] : era.logs().all())
     kEventualRule(step, is_fenced || era.clock().last() >= log.last().stamp,
                   "has a clock that is behind its entries of origin ", origin);
   step.Emitted<Prepare>([&](const Prepare&) {
-    kEventualRule(step, !is_fenced && !era.spoiled(),
+    kEventualRule(step, !is_fenced && !era.state().has_diverged(),
                   "accepts a write while it is fenced or has diverged");
     const Index applied = std::max(raft.applied(), raft.log().start().entry.index);
     kEventualRule(step, raft.ConfigurationAt(applied).configuration.IsVoter(raft.self()),
@@ -22,17 +22,17 @@ void CheckEventualWrites(const GroupStep& step) {
                   "accepts a write before it knows its current origin");
   });
   step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
-    if (append.era == era.era() && append.origin == era.own() &&
+    if (append.era == era.era() && append.origin == era.logs().own() &&
         std::holds_alternative<Wakeup>(step.input))
       kEventualRule(step, !is_fenced && step.replica.clock().verified(),
                     "makes a promise while it is fenced or has no cluster time");
   });
   step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
     if (report.fence != Index())
-      kEventualRule(step, report.have == era.have(),
+      kEventualRule(step, report.have == era.logs().have(),
                     "reports its fence before its entries are durable");
     if (report.still)
-      kEventualRule(step, report.have == era.merged(),
+      kEventualRule(step, report.have == era.logs().merged(),
                     "reports the digest of rows that lack some of its entries");
   });
 }

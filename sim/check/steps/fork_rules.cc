@@ -13,19 +13,20 @@ void CheckForkIsNoticed(const GroupStep& step) {
       !step.raft.configuration().IsMember(step.traffic.from))
     return;
   // A fenced node ignores the reports of absentees, whose branches return as late writes.
-  if (era.is_fenced() && Contains(step.raft.mode().absent, step.traffic.from)) return;
+  if (era.fence().is_fenced() && Contains(step.raft.mode().absent, step.traffic.from)) return;
   step.ReceivedInEra<EraHave>([&](const EraHave& report) {
     for (const OriginTip& tip : report.tips) {
-      const auto log = era.logs().find(tip.origin);
-      if (log == era.logs().end()) continue;
+      const auto log = era.logs().all().find(tip.origin);
+      if (log == era.logs().all().end()) continue;
       const OriginPlace& last = log->second.last();
       const bool differs = log->second.PlaceAt(tip.last.seq).value_or(tip.last) != tip.last ||
                            (tip.last.seq < last.seq) != (tip.last.stamp < last.stamp);
-      kForkRule(step, !differs || era.forks().Has(tip.origin), "does not notice that n",
+      kForkRule(step, !differs || era.branches().forks().Has(tip.origin), "does not notice that n",
                 step.traffic.from, " has another branch of origin ", tip.origin);
     }
     kForkRule(step,
-              report.have.Of(era.own()) <= era.have().Of(era.own()) || era.has_lost_own_entries(),
+              report.have.Of(era.logs().own()) <= era.logs().have().Of(era.logs().own()) ||
+                  era.branches().has_lost_own_entries(),
               "does not notice that it has lost entries of its own");
   });
 }
@@ -40,8 +41,8 @@ void CheckAdoption(const GroupStep& step) {
                   (incoming->phase <= InstallPhase::kWaiting && incoming->from != step.raft.self()),
               "adopts a branch while it installs a state of the other one");
   });
-  for (const auto& one : era.logs()) {
-    if (!era.AwaitsBranch(one.first)) continue;
+  for (const auto& one : era.logs().all()) {
+    if (!era.branches().AwaitsBranch(era.logs(), one.first)) continue;
     step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
       kForkRule(step, report.round == 0,
                 "counts for a quorum read before its state has the adopted branch");
@@ -75,8 +76,8 @@ void ForkRules::OnStep(const GroupStep& step) {
     kForkRule(step, OriginId(write.version.origin) != lost_origin_,
               "keeps writing under an origin of which it has lost entries");
   });
-  known_ = step.era->forks();
-  if (step.era->has_lost_own_entries()) lost_origin_ = step.era->own();
+  known_ = step.era->branches().forks();
+  if (step.era->branches().has_lost_own_entries()) lost_origin_ = step.era->logs().own();
 }
 
 void ForkRules::CheckBranchIsProven(const GroupStep& step) {
@@ -87,8 +88,8 @@ void ForkRules::CheckBranchIsProven(const GroupStep& step) {
            tips_.contains({node, origin, last.chain.value});
   };
   step.Emitted<FindWaste>([&](const FindWaste& search) {
-    if (search.upto <= era.horizon()) return;
-    for (const auto& one : era.logs()) {
+    if (search.upto <= era.collector().horizon()) return;
+    for (const auto& one : era.logs().all()) {
       if (!step.replica.catalogue().IsRetired(one.first)) continue;
       for (const NodeId member : step.raft.configuration().Members())
         kForkRule(step, has_shown_end(member, one.first), "collects while n", member,
@@ -99,8 +100,8 @@ void ForkRules::CheckBranchIsProven(const GroupStep& step) {
   if (!incoming || incoming->phase != InstallPhase::kFlushing || incoming->mode.era != era.era() ||
       std::exchange(accepted_, incoming->generation) == incoming->generation)
     return;
-  for (const auto& [origin, log] : era.logs()) {
-    if (era.AwaitsBranch(origin) && log.last() == log.dropped())
+  for (const auto& [origin, log] : era.logs().all()) {
+    if (era.branches().AwaitsBranch(era.logs(), origin) && log.last() == log.dropped())
       kForkRule(step, has_shown_end(incoming->from, origin), "accepts a snapshot of n",
                 incoming->from, ", which has not shown the adopted branch");
   }
@@ -112,25 +113,28 @@ void ForkRules::CheckForksAreRemembered(const GroupStep& step) const {
   for (const auto& one : known_.table()) {
     const auto [peer, origin] = one.first;
     if (!step.replica.IsLinkedWith(peer) && step.raft.configuration().IsMember(peer))
-      kForkRule(step, step.era->forks().Has(peer, origin) || step.era->IsAdopted(origin),
-                "forgets its fork with n", peer, ", which cannot show it again");
+      kForkRule(
+          step,
+          step.era->branches().forks().Has(peer, origin) || step.era->branches().IsAdopted(origin),
+          "forgets its fork with n", peer, ", which cannot show it again");
   }
 }
 
 void ForkRules::CheckForkedLogsAreKept(const GroupStep& step) const {
   const Era& era = *step.era;
-  if (known_.empty() || era.forks().empty()) return;
+  if (known_.empty() || era.branches().forks().empty()) return;
   const auto is_forked = [&](OriginId origin) {
-    return known_.Has(origin) && era.forks().Has(origin);
+    return known_.Has(origin) && era.branches().forks().Has(origin);
   };
   step.Recorded<DropOriginPrefix>([&](const DropOriginPrefix& drop) {
     kForkRule(step, drop.era != era.era() || step.installs_state() || !is_forked(drop.origin),
               "compacts the forked log of origin ", drop.origin);
   });
   step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
-    if (append.era == era.era() && append.origin == era.own() &&
+    if (append.era == era.era() && append.origin == era.logs().own() &&
         step.InputAs<OriginRead>() != nullptr)
-      kForkRule(step, !era.is_fenced() || step.before.needs_state || step.before.has_incoming,
+      kForkRule(step,
+                !era.fence().is_fenced() || step.before.needs_state || step.before.has_incoming,
                 "republishes behind a fence although it awaits no state");
   });
   step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
@@ -149,7 +153,7 @@ void ForkRules::CheckForkedLogsAreKept(const GroupStep& step) const {
                 "releases entries of a forked log");
     } else if (entry.kind == EntryKind::kConfiguration) {
       const Configuration members = step.raft.ConfigurationAt(Before(index)).configuration;
-      for (const auto& one : era.forks().table()) {
+      for (const auto& one : era.branches().forks().table()) {
         const NodeId peer = one.first.first;
         kForkRule(step,
                   !members.IsMember(peer) || step.raft.configuration().IsMember(peer) ||

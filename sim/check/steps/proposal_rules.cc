@@ -23,10 +23,12 @@ void CheckSwitchStep(const GroupStep& step, const SwitchStep& logged) {
   }
   kProposalRule(step,
                 step.raft.acts_since() <= step.replica.durable_write() &&
-                    step.era->durable() == step.era->have() && logged.upto.Covers(step.era->have()),
+                    step.era->logs().durable() == step.era->logs().have() &&
+                    logged.upto.Covers(step.era->logs().have()),
                 "makes a cut before its own fence and entries are durable and in it");
   if (logged.kind != StepKind::kComplete) return;
-  kProposalRule(step, step.era->forks().empty() && step.era->merged() == logged.upto,
+  kProposalRule(step,
+                step.era->branches().forks().empty() && step.era->logs().merged() == logged.upto,
                 "ends an era without having merged exactly the cut");
   const WallTime latest{step.date().ns + step.options().era.clock.bound.ns};
   kProposalRule(

@@ -29,7 +29,7 @@ bool MayBeBehind(const GroupStep& step, const OpenRequest& open) {
   if (step.may_have_forks || request.read_level == ReadLevel::kQuorum || RefreshesKeys(request) ||
       step.replica.group(kSystemGroup)->replays() || !std::holds_alternative<Wakeup>(step.input))
     return true;
-  return token.era == step.era->era() && !step.era->merged().Covers(token.seen);
+  return token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen);
 }
 
 bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
@@ -46,10 +46,10 @@ bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
   if (refusal == Refusal::kTooFew)
     return open.request.copies < kQuorumOfCopies && open.request.copies.value() > voters().size();
   if (refusal == Refusal::kNoReplica)
-    return era == nullptr || era->own() == OriginId() || !Contains(voters(), raft.self());
+    return era == nullptr || era->logs().own() == OriginId() || !Contains(voters(), raft.self());
   if (refusal == Refusal::kLoading)
     return raft.replays() || raft.needs_state() || step.may_have_forks ||
-           (era != nullptr && era->merged() != era->have());
+           (era != nullptr && era->logs().merged() != era->logs().have());
   if (refusal == Refusal::kClockSkewed)
     return !open.had_cluster_time || !step.replica.clock().verified() ||
            step.now.mono >= open.deadline ||
@@ -88,7 +88,7 @@ void CheckReadIsPrompt(const GroupStep& step, const OpenRequest& open) {
   if ((read.kind != RequestKind::kRead && read.kind != RequestKind::kStaleRead) ||
       read.read_level != ReadLevel::kLocal || !open.had_cluster_time || step.raft.replays() ||
       !Decode(read.token.bytes(), token) ||
-      (token.era == step.era->era() && !step.era->merged().Covers(token.seen)))
+      (token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen)))
     return;
   bool has_begun = std::ranges::any_of(step.traffic.replies,
                                        [&](const auto& one) { return one.first == &open; });

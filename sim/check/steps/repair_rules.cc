@@ -19,8 +19,8 @@ void CheckRepairReply(const GroupStep& step, const RepairReply& reply) {
     has_held = index <= raft.log().start().entry.index || raft.log().Holds({index, wanted.term});
     is_in_state = has_held && index <= std::max(raft.applied(), raft.log().start().entry.index);
   } else if (step.era != nullptr && wanted.era == step.era->era()) {
-    has_held = step.era->have().Holds({wanted.origin, OriginSeq(wanted.number)});
-    is_in_state = step.era->merged().Holds({wanted.origin, OriginSeq(wanted.number)});
+    has_held = step.era->logs().have().Holds({wanted.origin, OriginSeq(wanted.number)});
+    is_in_state = step.era->logs().merged().Holds({wanted.origin, OriginSeq(wanted.number)});
   }
   kRepairRule(step, reply.verdict != RepairVerdict::kAbsent || !has_held,
               "denies that it has ever held entry ", wanted.number);
@@ -62,7 +62,7 @@ void RepairRules::OnStep(const GroupStep& step) {
     KvMeta meta;
     const bool has_diverged =
         step.raft.needs_state() && (step.raft.state_fault() == StateFault::kDiverged ||
-                                    (step.era != nullptr && step.era->spoiled()));
+                                    (step.era != nullptr && step.era->state().has_diverged()));
     kRepairRule(step, !has_diverged || !DecodeMeta(reply.bytes.bytes(), meta),
                 "offers a diverged state for a rebuild");
   });

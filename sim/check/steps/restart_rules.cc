@@ -9,7 +9,7 @@ constexpr StepRule<Check::kRestartRules> kRestartRule;
 
 void RestartRules::OnFlushStarted(const Raft& raft, const Era* era) {
   flush_ = {raft.log().start().generation, raft.mode().era,
-            era == nullptr ? VersionVector() : era->merged()};
+            era == nullptr ? VersionVector() : era->logs().merged()};
 }
 
 void RestartRules::OnStep(const GroupStep& step) {

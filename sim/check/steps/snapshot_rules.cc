@@ -52,9 +52,10 @@ void CheckGivenUpState(const GroupStep& step) {
   const std::optional<Incoming>& incoming = raft.incoming();
   const bool is_unusable =
       raft.state_fault() != StateFault::kNone ||
-      (step.era != nullptr &&
-       (step.era->spoiled() ||
-        std::ranges::any_of(step.era->logs(), [](const auto& one) { return one.second.lacks(); })));
+      (step.era != nullptr && (step.era->state().has_diverged() ||
+                               std::ranges::any_of(step.era->logs().all(), [](const auto& one) {
+                                 return one.second.lacks();
+                               })));
   if (is_unusable)
     kSnapshotRule(step, raft.needs_state() || incoming.has_value(),
                   "does not request the state that it lacks");
@@ -137,7 +138,7 @@ void SnapshotRules::CheckConfirmation(const GroupStep& step) {
     Insert(reporters.second, report->rows_of == NodeId() ? step.traffic.from : report->rows_of);
     if (!confirms) return;
     const auto& [peers, witnesses] =
-        reporters_[Chain(report->rows, step.era->applied().value()).value];
+        reporters_[Chain(report->rows, step.era->state().applied().value()).value];
     const std::size_t count = witnesses.size() + (Contains(witnesses, step.before.witness) ? 0 : 1);
     const std::size_t voters = raft.configuration().incoming.size();
     is_proven |= 2 * count > voters || peers.size() + 1 >= voters;
@@ -155,7 +156,7 @@ void SnapshotRules::CheckInstall(const GroupStep& step) const {
   kSnapshotRule(step, download_->from == step.raft.self() || step.raft.rows_of() == witness_,
                 "forgets that its rows came from n", witness_);
   if (step.era == nullptr) return;
-  for (const auto& [origin, log] : step.era->logs()) {
+  for (const auto& [origin, log] : step.era->logs().all()) {
     const OriginSeq merged = name.merged.Of(origin);
     kSnapshotRule(step, log.dropped().seq <= merged && merged <= log.durable(),
                   "installs a state that its log of origin ", origin, " does not continue");

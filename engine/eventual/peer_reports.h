@@ -1,0 +1,89 @@
+// engine/eventual/peer_reports.h — what each peer of an era has reported, and whether its link is up.
+//
+// Model: a *report* is an `EraHave`. Reports can be lost, repeated and reordered, so most fields only rise. They fall
+//   only when a peer turns out to hold less than it has reported: its disk is an old copy, or it has abandoned a branch.
+// Invariants: no peer is recorded as holding more of the own log than this node does.
+// Errors: what a peer sends is never asserted on.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "engine/eventual/era_context.h"
+#include "engine/eventual/log_set.h"
+
+namespace quorate {
+
+struct PeerReport {
+  NodeId node;
+  bool is_up = false;
+  bool has_reported = false;  // since its link last came up
+
+  VersionVector have;               // durable there
+  Index applied;                    // of the Raft log
+  std::uint64_t members_epoch = 0;  // the latest that it has reported
+  EraHave last;                     // the report that arrived last
+  EraHave last_settled;             // the last one that carried a digest of its rows
+  Stamp ahead;  // of its last entry that was refused as too far ahead of cluster time
+
+  Index fence;                              // the latest at which it has stopped writing
+  VersionVector held_at_fence;              // what it has reported under that fence
+  std::optional<VersionVector> drained_at;  // under that fence, its state was exactly this
+  Digest drained_rows;                      // and had these rows,
+  NodeId drained_rows_of;                   // copied from this member
+
+  std::uint64_t adoptions = 0;
+  std::map<OriginId, OriginTip> tips;  // the last ones on the current link
+
+  // Whether its tip shows that its log ends at `place`. The start of a log needs no tip.
+  bool EndsAt(OriginId origin, const OriginPlace& place) const;
+  std::ptrdiff_t CountAdopted() const;
+  friend bool operator==(const PeerReport&, const PeerReport&) = default;
+};
+
+class PeerReports {
+ public:
+  void SetPeers(const NodeSet& peers) { KeepPeers(peers_, peers); }
+  void OnLinkUp(NodeId node);
+  void OnLinkDown(NodeId node);
+
+  // A report is recorded in three steps: `Screen`, `RecordTip` for each tip, and `Record`.
+  enum class Screening : std::uint8_t {
+    kIgnored,    // it is outdated, or cannot be trusted
+    kAccepted,   // it adds to the earlier ones
+    kHoldsLess,  // it replaces the earlier ones, which were forgotten
+  };
+  // `own_at_boot`: the end of the own log when the state was opened.
+  Screening Screen(const EraContext& context, const LogSet& logs, OriginSeq own_at_boot,
+                   NodeId from, const EraHave& report);
+  void RecordTip(NodeId from, const OriginTip& tip, OriginId own);
+  // Requires: it claims no more of the own log than there is.
+  void Record(NodeId from, const EraHave& report);
+  // The peer has sent these entries, so it holds them.
+  void RecordEntries(NodeId from, const EraEntries& entries);
+  void RecordAhead(NodeId from, Stamp stamp);
+  // Afterwards this node knows as little about the peer as after a restart.
+  void Forget(NodeId node);
+  void ForgetTips(OriginId origin);
+
+  // In ascending order.
+  const std::vector<PeerReport>& peers() const { return peers_; }
+  // nullptr: the node is no peer.
+  const PeerReport* Find(NodeId node) const { return FindPeer(peers_, node); }
+
+  // These go by the peers' last tips.
+  bool HasTip(NodeId node, OriginId origin) const;
+  std::vector<OriginPlace> TipsOf(OriginId origin) const;
+  std::ptrdiff_t CountAdoptedBy(NodeId node) const;
+  std::optional<OriginPlace> BranchAdoptedByPeer(OriginId origin) const;
+
+  void CheckInvariants(const LogSet& logs) const;
+  friend bool operator==(const PeerReports&, const PeerReports&) = default;
+
+ private:
+  std::vector<PeerReport> peers_;
+};
+
+}  // namespace quorate
