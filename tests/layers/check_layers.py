@@ -19,11 +19,17 @@ ROOMS = {
     'tests': {'engine', 'storage', 'net', 'sim', 'node', 'tools'},
 }
 
-# The protocol core. Its directories share message and record types, so they may include each other. The files directly
+# The protocol core. Its directories share message and record types, so they have no order. The files directly
 # in engine/ (inputs, effects, options, ports, the catalogue) belong to it, except for the replica and the host.
 ENGINE_CORE = {'raft', 'eventual', 'mode', 'rows', 'history', 'kv', 'peer', 'time'}
 # Except that each of these may include only those before it.
 DATA_LAYERS = ['rows', 'history', 'kv']
+# The directories of the engine that include each other. Remove a pair once it no longer does; never add one.
+MUTUAL_INCLUDES = {
+    ('eventual', 'raft'), ('eventual', 'rows'),
+    ('late', 'mode'), ('late', 'raft'), ('late', 'repair'), ('late', 'replica'), ('late', 'rows'),
+    ('mode', 'raft'), ('peer', 'raft'), ('raft', 'repair'), ('raft', 'rows'), ('raft', 'time'),
+}
 # The parts of engine/replica/, with the stems of their files.
 REPLICA_PARTS = {
     'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'write_tracker'],
@@ -70,7 +76,7 @@ DIRECTORY_LAYERS = {
 PROTOCOLS = ['engine/api/*', 'storage/backup/*', 'node/grpc/*', 'node/http/*', 'node/resp/*',
              *(f'net/{name}/*' for name in DIRECTORY_LAYERS['net'] if name != 'peer')]
 ENGINE_INTERNALS = ['engine/host.h', 'engine/host/*', 'engine/replica*', 'engine/service/*', 'engine/request/*', 'engine/health/*', 'engine/raft/raft.h',
-                    'engine/eventual/era.h', 'engine/kv/state_machine.h', 'engine/catalogue.h', 'engine/input.h', 'engine/effect.h']
+                    'engine/eventual/era.h', 'engine/eventual/era_context.h', 'engine/kv/state_machine.h', 'engine/catalogue.h', 'engine/input.h', 'engine/effect.h']
 
 # The leaves that the simulator replaces: it never sees the real ones.
 # storage/log/segment_files.h is the port of its simulated files; it does not link the real ones.
@@ -257,11 +263,32 @@ def check_tree(root):
     return found
 
 
+def check_mutual_includes(root: pathlib.Path, listed: set[tuple[str, str]]) -> list[str]:
+    """The pairs of the engine's directories that include each other and are not listed, or the reverse."""
+    places: dict[tuple[str, str], list[str]] = {}
+    for file in sorted(root.glob('engine/*/**/*')):
+        if file.suffix not in {'.h', '.cc', '.inc'}:
+            continue
+        path = file.relative_to(root)
+        for number, line in enumerate(file.read_text(encoding='utf-8').splitlines(), 1):
+            if (include := INCLUDE.match(line)) and matches(include[2], ['engine/*/*']):
+                places.setdefault((path.parts[1], include[2].split('/')[1]), []).append(f'{path.as_posix()}:{number}')
+    mutual = {(a, b) for a, b in places if a < b and (b, a) in places}
+    found = []
+    for a, b in sorted(mutual - listed):
+        # The direction with fewer includes is probably the new one.
+        rarer, other = sorted((places[a, b], places[b, a]), key=len)
+        found.append(f'{rarer[0]}: engine/{a}/ and engine/{b}/ may not include each other (see {other[0]}); pass a value instead')
+    found += [f'tests/layers/check_layers.py:1: engine/{a}/ and engine/{b}/ no longer include each other: remove them from MUTUAL_INCLUDES'
+              for a, b in sorted(listed - mutual)]
+    return found
+
+
 def main(arguments):
     if len(arguments) != 1 or not (pathlib.Path(arguments[0]) / 'engine').is_dir():
         print('usage: check_layers.py ROOT   (ROOT holds engine/)', file=sys.stderr)
         return 64
-    found = check_tree(arguments[0])
+    found = check_tree(arguments[0]) + check_mutual_includes(pathlib.Path(arguments[0]), MUTUAL_INCLUDES)
     for line in found:
         print(line)
     return 1 if found else 0

@@ -18,14 +18,14 @@ import check_symbols
 ALLOWED = pathlib.Path(__file__).parent / 'engine_symbols.txt'
 
 
-def tree(files):
+def tree(files, check=check_layers.check_tree):
     """The violations of a tree that holds `files` (path → text)."""
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
         for path, text in files.items():
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             (root / path).write_text(text, encoding='utf-8')
-        return check_layers.check_tree(root)
+        return check(root)
 
 
 class Layers(unittest.TestCase):
@@ -56,6 +56,20 @@ class Layers(unittest.TestCase):
                              ('request/a.cc', 'replica/era_table.h'), ('replica.cc', 'replica.h'), ('host.h', 'replica.h'),
                              ('replica/mode_tracker.h', 'replica/era_table.h'), ('replica.h', 'replica/heartbeater.h')]:
             self.accepts(f'engine/{path}', f'#include "engine/{target}"\n')
+
+    def test_only_listed_directories_of_the_engine_include_each_other(self):
+        def mutual(files, listed):
+            return tree(files, lambda root: check_layers.check_mutual_includes(root, listed))
+        one_way = {'engine/kv/v1/a.cc': '#include "engine/eventual/a.h"\n#include "engine/kv/b.h"\n',
+                   'engine/kv/b.h': '#include "engine/eventual/a.h"\n#include "engine/options.h"\n',
+                   'engine/options.h': '#include "engine/kv/c.h"\n'}
+        both_ways = one_way | {'engine/eventual/a.h': '\n#include "engine/kv/b.h"\n'}
+        self.assertEqual(mutual(one_way, set()), [])
+        self.assertEqual(mutual(both_ways, {('eventual', 'kv')}), [])
+        [new] = mutual(both_ways, set())
+        self.assertRegex(new, '^engine/eventual/a.h:2: .* may not include each other')
+        [outdated] = mutual(one_way, {('eventual', 'kv')})
+        self.assertIn('remove them', outdated)
 
     def test_rows_are_below_the_history_and_both_are_below_the_state_machine(self):
         for lower, higher in [('rows', 'history'), ('rows', 'kv'), ('history', 'kv'), ('history', 'kv/v1')]:
