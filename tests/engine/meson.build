@@ -42,6 +42,7 @@ engine_tests = [
   'mode_test',
   'options_test',
   'origin_log_test',
+  'push_window_step_test',
   'quorum_test',
   'raft_election_step_test',
   'raft_log_step_test',
