@@ -69,7 +69,9 @@ def are_equal(what: str, texts: dict[str, str]) -> bool:
 
 
 def report_text(report: dict[str, Any]) -> str:
-    return json.dumps({key: value for key, value in report.items() if key not in ('version', 'commit')}, indent=1)
+    """Without what names the build."""
+    text = json.dumps({key: value for key, value in report.items() if key not in ('version', 'commit')}, indent=1)
+    return re.sub(r'"replay": ".*? replay (.*)# commit [^,]*', r'"replay": "replay \1# commit', text)
 
 
 def output_of(program: str, command: list[str]) -> str:
