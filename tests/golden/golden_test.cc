@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
+#include "engine/mode/switch.h"
 #include "tests/cluster/cluster.h"
 
 namespace quorate {
@@ -42,7 +43,7 @@ class Story {
     if (words.empty() || words[0][0] == '#') return out_;
     if (words[0] == "cluster") {
       Begin(words);
-    } else if (!Move(words) && !Ask(words) && !Show(words)) {
+    } else if (!Move(words) && !Ask(words) && !RunEventual(words) && !Show(words)) {
       ADD_FAILURE() << "unknown command: " << line;
     }
     return out_;
@@ -69,6 +70,10 @@ class Story {
         options.max_inflight_messages = value;
       else if (pair[0] == "log_cache")
         options.log_cache_entries = value;
+      else if (pair[0] == "drop_every")
+        options.era.drop_every = value;
+      else if (pair[0] == "keep_most")
+        options.era.keep_most = value;
       else
         ADD_FAILURE() << "unknown option: " << pair[0];
     }
@@ -156,6 +161,67 @@ class Story {
       return false;
     }
     return true;
+  }
+
+  // The commands for eventual eras.
+  bool RunEventual(const Words& words) {
+    const std::string& verb = words[0];
+    ClientRequest request;
+    request.group = kDefaultNamespace;
+    if (verb == "eventual") {  // eventual LEADER: elects it, and switches the namespace
+      cluster_->Run(Seconds(1));
+      for (const GroupId group : {kSystemGroup, kDefaultNamespace})
+        cluster_->Feed(NodeOf(words.at(1)), TransferLeadership{group, NodeOf(words[1])});
+      cluster_->Run(Seconds(1));
+      Switch(NodeOf(words[1]), Mode::kEventual, {});
+      cluster_->Run(Seconds(1));
+      return true;
+    }
+    if (verb == "strong") {  // strong NODE [without NODE]
+      Switch(NodeOf(words.at(1)), Mode::kStrong,
+             words.size() > 2 ? NodeSet{NodeOf(words.at(3))} : NodeSet{});
+      return true;
+    }
+    if (verb == "eras") {
+      ShowEras();
+      return true;
+    }
+    if (verb == "write") {  // write NODE KEY VALUE [quorum]
+      request.kind = RequestKind::kWrite;
+      request.payload = Payload(EncodeCommand(Put{words.at(2), words.at(3)}));
+      if (words.back() == "quorum") request.copies = kQuorumOfCopies;
+    } else if (verb == "delete") {  // delete NODE KEY
+      request.kind = RequestKind::kWrite;
+      request.payload = Payload(EncodeCommand(Delete{words.at(2)}));
+    } else if (verb == "read") {  // read NODE KEY [quorum]
+      request.kind = RequestKind::kRead;
+      request.payload = Payload(EncodeQuery(Get{words.at(2)}));
+      request.read_level = words.back() == "quorum" ? ReadLevel::kQuorum : ReadLevel::kLocal;
+    } else {
+      return false;
+    }
+    asked_.push_back(cluster_->Ask(NodeOf(words.at(1)), request));
+    return true;
+  }
+
+  void Switch(NodeId node, Mode to, const NodeSet& absent) {
+    const SwitchMode request{to, cluster_->raft(node).mode().epoch, absent};
+    cluster_->Ask(node, RequestKind::kSwitchMode, kDefaultNamespace, Encode(request));
+  }
+
+  void ShowEras() {
+    for (std::uint32_t id = 1; id <= cluster_->size(); ++id) {
+      const Raft& raft = cluster_->raft(NodeId(id));
+      absl::StrAppend(&out_, "n", id, " ", NameOf(raft.mode().mode), " ");
+      if (const Era* const era = cluster_->host(NodeId(id))->replica().era(kDefaultNamespace)) {
+        absl::StrAppend(&out_, era->Render());
+      } else {
+        absl::StrAppend(&out_, "era=", raft.mode().era);
+      }
+      for (const NodeId node : raft.late().Debtors())
+        absl::StrAppend(&out_, " awaits late writes of n", node.value());
+      absl::StrAppend(&out_, "\n");
+    }
   }
 
   // change NODE auto|joint|leave [+n4 +l5 -n2 …]
