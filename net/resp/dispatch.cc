@@ -46,14 +46,13 @@ std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& 
   const NodeContext& node = session.node();
   if (node.users == nullptr) return std::nullopt;
   const User* const user = session.state().user.get();
-  const std::string_view name = info.name;
   // Its replies reveal no more than INFO.
   if (info.run == RunConfig && Is(words[1], "GET"))
     return WhyForbidden(node, user, Access::kOpen, kWholeCluster);
-  if (name.starts_with("ns.") && words.size() > 1)
-    return WhyForbidden(node, user, info.access, words[1]);
-  if (name.starts_with("ns.") || name.starts_with("cluster.") || name == "config")
-    return WhyForbidden(node, user, info.access, kWholeCluster);
+  const GrantSubject subject = info.grant_subject();
+  if (subject != GrantSubject::kSelectedNamespace)
+    return WhyForbidden(node, user, info.access,
+                        subject == GrantSubject::kCluster ? kWholeCluster : words[1]);
   // A script's writes are checked as it makes them.
   return WhyForbidden(node, user, info.run == RunEval ? Access::kRead : info.access,
                       NameOfSpace(node, session.connection().scope().group));

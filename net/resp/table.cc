@@ -357,9 +357,7 @@ const char* PermissionCell(const CommandInfo& info) {
   // A script's writes are checked as it makes them.
   if (info.run == RunEval && info.access == kWrite) return "read; write if the script writes";
   if (info.run == RunConfig) return "any user for GET; admin for SET";
-  const std::string_view name = info.name;
-  if (info.access == kRead && (name.starts_with("cluster.") || name == "ns.list"))
-    return "any user";
+  if (info.access == kRead && info.grant_subject() == GrantSubject::kCluster) return "any user";
   const char* const needs[] = {"none", "any user", "read", "write", "admin"};
   return needs[static_cast<std::size_t>(info.access)];
 }
@@ -390,6 +388,14 @@ const char* NameOf(Access access) {
   UNREACHABLE("an access is in the list");
 }
 
+GrantSubject CommandInfo::grant_subject() const {
+  const std::string_view command = name;
+  if (command.starts_with("cluster.") || command == "config") return GrantSubject::kCluster;
+  if (!command.starts_with("ns.")) return GrantSubject::kSelectedNamespace;
+  // A name is never optional, so the first argument of a command that needs none is an option.
+  return HasArity(*this, 1) ? GrantSubject::kCluster : GrantSubject::kFirstArgument;
+}
+
 std::span<const CommandInfo> Commands() { return kCommands; }
 
 std::string CommandReference() {
@@ -406,7 +412,7 @@ std::string CommandReference() {
       "\n"
       "| Commands | Permission |\n"
       "|---|---|\n"
-      "| `NS.*` | Refers to the namespace that the command names. |\n"
+      "| `NS.*` | Refers to the namespace that the command names; `NS.LIST` names none. |\n"
       "| `CLUSTER.*`, `CONFIG` | Refers to `*` (all namespaces). |\n"
       "| `CLIENT LIST`, `CLIENT KILL`, `SCRIPT FLUSH` | `admin` on `*`. |\n"
       "| `EVAL`, `EVALSHA` | `read` to run a script, and `write` for each write that it makes. |\n"

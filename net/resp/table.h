@@ -4,6 +4,7 @@
 //   and EXEC or called by a script. So can one that needs to see values first (`compute`, see computation.h). Any other has
 //   a handler (`run`). For a command that has a handler too, `run` applies outside MULTI and scripts.
 #pragma once
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -23,6 +24,9 @@ struct KeyPlaces {
   int step = 0;
 };
 
+// The namespace on which a command needs its access.
+enum class GrantSubject : std::uint8_t { kSelectedNamespace, kFirstArgument, kCluster };
+
 struct CommandInfo {
   const char* name;  // in lower case
   int arity;         // arguments including the name; negative: at least so many
@@ -35,6 +39,7 @@ struct CommandInfo {
   void (*compute)(Computation&, Words) = nullptr;
 
   bool may_be_queued() const { return translate != nullptr || compute != nullptr; }
+  GrantSubject grant_subject() const;
 };
 
 std::span<const CommandInfo> Commands();

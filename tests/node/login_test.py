@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
 """Nothing that a login has opened outlives it: not RESET, not a login as another user, and not a reload of the users file.
 
-usage: login_test.py QUORATE_NODE
+usage: login_test.py QUORATE QUORATE_NODE
 """
 import hashlib
 import json
+import os
 import pathlib
 import signal
+import subprocess
 import sys
 import unittest
 
 from common import memory_directory, wait_until
 from local_cluster import Client, Cluster
 
-NODE = pathlib.Path(sys.argv.pop(1)).resolve()
+QUORATE, NODE = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
 PORT, SENTINEL = 16900, 16950
 USERS = {'root': {'*': 'admin'}, 'ann': {'default': 'admin', 'other': 'admin'}, 'bob': {'other': 'admin'}, 'cat': {'*': 'admin'}}
 NO_BACKUP = '^ERR this connection has no open backup'
@@ -74,6 +76,24 @@ class LoginTest(unittest.TestCase):
         client.retry('BACKUP.OPEN')
         self.reload(ann={'other': 'admin'})
         self.assertRegex(client.pipeline([('NS.USE', 'other'), ('BACKUP.READ',)])[1], NO_BACKUP)
+
+    def test_a_backup_needs_grants_only_on_the_namespaces_that_it_copies(self):
+        def quorate(*words):
+            return subprocess.run([QUORATE, *words, '--json', '--user', 'bob', '--at', self.cluster.place(1)], cwd=self.directory,
+                                  env={**os.environ, 'QUORATE_PASSWORD': 'secret'}, text=True, capture_output=True, check=False)
+
+        self.root.switch('other', 'eventual')
+        done = quorate('backup', 'file', '--eventual')
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual([(one['name'], one['keys']) for one in json.loads(done.stdout)['namespaces']], [('other', 1)])
+        self.root.retry('NS.CREATE', 'carts', 'eventual')
+        done = quorate('backup', 'partial', '--eventual')
+        self.assertIn('namespace carts: NOPERM', done.stdout + done.stderr)
+        self.assertFalse((self.directory / 'partial').exists())
+        self.root.retry('NS.DROP', 'other')
+        done = quorate('restore', 'file')
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertEqual(self.connect('bob@other').retry('GET', 'key'), b'value')
 
     def test_another_user_does_not_join_a_restore(self):
         self.root.retry('NS.RESTORE', 'other', 'BEGIN', 7)

@@ -67,7 +67,7 @@ python_tests = {
   'lag_and_switch_test': [quorate, quorate_node, hung_disk],
   'late_deletes_test': [quorate_node],
   'late_recovery_test': [quorate_node],
-  'login_test': [quorate_node],
+  'login_test': [quorate, quorate_node],
   'monitoring_test': [quorate_node],
   'mtu_test': [quorate, quorate_node],
   'names_test': [quorate, quorate_node],

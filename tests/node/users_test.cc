@@ -93,6 +93,29 @@ TEST(Users, MayDoWhatTheyAreGranted) {
   }
 }
 
+TEST(Users, NeedAGrantOnlyOnAnArgumentThatNamesANamespace) {
+  TestClient client;
+  client.Send("NS.CREATE carts eventual\nNS.USE carts\n");
+  client.node().SetUsers(SomeUsers());
+  ASSERT_EQ(client.Say({"AUTH", "elsewhere", "secret"}), "+OK\r\n");
+  EXPECT_EQ(client.Say({"NS.LIST", "LOADED"}), client.Say({"NS.LIST"}));
+  for (const CommandInfo& info : Commands()) {
+    if (info.access < Access::kRead || info.arity == 1) continue;
+    const auto is_refused = [&](const char* argument) {
+      std::vector<std::string> words = {info.name, argument};
+      while (!HasArity(info, words.size())) words.emplace_back("1");
+      TestClient other(client.node());
+      other.Say({"AUTH", "elsewhere@carts", "secret"});
+      return other.Say(words).starts_with("-NOPERM");
+    };
+    // It would drop the namespace that the other commands need.
+    const bool is_refused_in_own = !Is(info.name, "ns.drop") && is_refused("carts");
+    const bool names_namespace = std::string_view(info.syntax).starts_with("name ") ||
+                                 std::string_view(info.syntax) == "name";
+    EXPECT_EQ(is_refused("LOADED") != is_refused_in_own, names_namespace) << info.name;
+  }
+}
+
 TEST(Users, SayWhoTheyAreInEveryWayThatClientsKnow) {
   TestClient talk;
   talk.node().SetUsers(SomeUsers());
