@@ -59,25 +59,25 @@ PlannedStep PlanComputation(const CommandInfo& info, Words words) {
 }
 
 CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
-                                   std::size_t request_bytes, ProcedureCursors cursors)
+                                   std::size_t request_bytes, ProcedureCaller caller)
     : steps_(std::move(steps)),
       form_(form),
       version_(version),
       request_bytes_(request_bytes),
-      cursors_(std::move(cursors)) {
+      caller_(std::move(caller)) {
   for (const PlannedStep& one : steps_) footprint_.Join(one.footprint);
 }
 
 service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& workspace) {
   reply_.clear();
-  Computation computation(workspace, cursors_, reply_, version_);
+  Computation computation(workspace, caller_, reply_, version_);
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
     if (!computation.is_aborted()) one.step(computation);
     if (reply_.size() > computation.max_reply_bytes())
       computation.AbortAsTooBig(SizeLimit::kBytesReturned);
   }
-  cursors_.Share(workspace);
+  caller_.cursors.Share(workspace);
   if (!computation.is_aborted()) return Verdict::kKeepWrites;
   std::string().swap(reply_);
   computation.reply().Error(computation.error());

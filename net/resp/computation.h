@@ -21,14 +21,24 @@ namespace quorate {
 
 struct CommandInfo;
 
+// What the steps need of the connection that sent them.
+struct ProcedureCaller {
+  ProcedureCursors cursors;
+  GroupId home;
+};
+
 class Computation {
  public:
-  Computation(service::ProcedureRows& rows, ProcedureCursors& cursors, std::string& out,
+  Computation(service::ProcedureRows& rows, ProcedureCaller& caller, std::string& out,
               RespVersion version)
-      : rows_(rows), cursors_(cursors), out_(out), writer_(out, version) {}
+      : rows_(rows), caller_(caller), out_(out), writer_(out, version) {}
 
   service::ProcedureRows& rows() const { return rows_; }
-  ProcedureCursors& cursors() const { return cursors_; }
+  ProcedureCaller& caller() const { return caller_; }
+  ProcedureCursors& cursors() const { return caller_.cursors; }
+  bool IsOwnDatabase(std::optional<std::int64_t> number) const {
+    return number && NamespaceOfDatabase(*number, caller_.home) == rows_.group();
+  }
   RespWriter& reply() { return writer_; }
   std::string& reply_bytes() const { return out_; }
   std::size_t max_reply_bytes() const { return kTxnReplyFactor * rows_.sizes().max_batch_bytes; }
@@ -51,7 +61,7 @@ class Computation {
   TxnResult Execute(const Txn& txn);
 
   service::ProcedureRows& rows_;
-  ProcedureCursors& cursors_;
+  ProcedureCaller& caller_;
   std::string& out_;
   RespWriter writer_;
   std::string error_;
@@ -83,7 +93,7 @@ class CommandProcedure final : public service::Procedure {
   enum class Form : std::uint8_t { kOneReply, kArrayOfReplies };
 
   CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
-                   std::size_t request_bytes, ProcedureCursors cursors);
+                   std::size_t request_bytes, ProcedureCaller caller);
 
   Verdict Run(service::ProcedureRows& workspace) override;
   service::Footprint footprint() const override { return footprint_; }
@@ -98,7 +108,7 @@ class CommandProcedure final : public service::Procedure {
   const RespVersion version_;
   const std::size_t request_bytes_;
   service::Footprint footprint_;
-  ProcedureCursors cursors_;
+  ProcedureCaller caller_;
   std::string reply_;
 };
 

@@ -49,15 +49,31 @@ bool MayEnter(Session& call, GroupId group) {
 
 // A login's pin is not checked here: some clients ignore a failed AUTH or SELECT, and would continue unpinned.
 std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
-  const service::Scope scope{group, mode ? mode : call.state().login_mode,
-                             call.connection().scope().reads_stale};
+  service::Scope scope{group, mode, call.connection().scope().reads_stale};
   if (mode) return call.node().service.Select(call.id(), scope);
+  if (const auto& login = call.state().login_namespace) scope.required_mode = login->mode;
   call.node().service.SetScope(call.id(), scope);
   return std::nullopt;
 }
 
+// `target`: "carts" or "carts~strong". nullopt: as false from `LogIn`.
+std::optional<LoginNamespace> FindLoginNamespace(Session& call, std::string_view user,
+                                                 std::string_view target) {
+  const std::size_t pin = target.find('~');
+  const bool is_pinned = pin != std::string_view::npos;
+  const auto mode = is_pinned ? text::ParseMode(target.substr(pin + 1)) : std::nullopt;
+  if (is_pinned && !mode) {
+    call.Error("ERR invalid mode in the user name: expected ~strong or ~eventual");
+    return std::nullopt;
+  }
+  const std::optional<GroupId> group = text::FindNamespace(call, target.substr(0, pin));
+  if (!group || !MayEnter(call, *group)) return std::nullopt;
+  return LoginNamespace{std::string(user), *group, mode};
+}
+
 // "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
-// namespace. "ann@carts~strong" also pins the connection to that mode.
+// namespace. "ann@carts~strong" also pins the connection to that mode. Both last until RESET, a login that names others, or
+// a login as another user: a pool may give the connection to a client that expects the default namespace.
 // false: it has replied with an error, or the command will run again once the password is verified
 // or the catalogue is up to date.
 bool LogIn(Session& call, std::string_view name, std::string_view password) {
@@ -67,9 +83,10 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
     return false;
   };
   const std::size_t at = name.rfind('@');
+  const std::string_view user_name = name.substr(0, at);
   std::shared_ptr<const User> user;
   if (node.users != nullptr) {
-    const Login* const login = call.AwaitLogin(name.substr(0, at), password);
+    const Login* const login = call.AwaitLogin(user_name, password);
     if (login == nullptr) return false;
     if (login->state == Login::State::kThrottled) return refuse(LoginThrottledError().message());
     // The users file may have been reloaded meanwhile.
@@ -80,22 +97,25 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
     return refuse(
         "WRONGPASS this node has no users (users_file is not set); connect without a user name");
   }
-  std::optional<GroupId> group;
-  if (at != std::string_view::npos) {
-    if (IsInTransaction(call) && !call.IsOtherUser(user.get()))
-      return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
-    const std::string_view target = name.substr(at + 1);
-    const std::size_t pin = target.find('~');
-    const bool is_pinned = pin != std::string_view::npos;
-    const auto mode = is_pinned ? text::ParseMode(target.substr(pin + 1)) : std::nullopt;
-    if (is_pinned && !mode)
-      return refuse("ERR invalid mode in the user name: expected ~strong or ~eventual");
-    group = text::FindNamespace(call, target.substr(0, pin));
-    if (!group || !MayEnter(call, *group)) return false;
-    call.state().login_mode = mode;
+  std::optional<LoginNamespace>& current = call.state().login_namespace;
+  if (at == std::string_view::npos && (!current || current->user == user_name)) {
+    call.SetUser(std::move(user));
+    return true;
   }
+  std::optional<LoginNamespace> next;
+  if (at != std::string_view::npos) {
+    next = FindLoginNamespace(call, user_name, name.substr(at + 1));
+    if (!next) return false;
+  }
+  const GroupId group = next ? next->group : call.port().group;
+  const bool moves = group != call.connection().scope().group;
+  if (moves && IsInTransaction(call) && !call.IsOtherUser(user.get()))
+    return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
+  // Libraries repeat their login, which must not drop a pin made with NS.USE.
+  const bool keeps_scope = !moves && next && !next->mode && next == current;
   call.SetUser(std::move(user));
-  if (group) Enter(call, *group);
+  current = std::move(next);
+  if (!keeps_scope) Enter(call, group);
   return true;
 }
 
@@ -157,18 +177,16 @@ void RunAuth(Session& call, Words words) {
 void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
-  // Libraries send SELECT 0 when they were given no database.
-  const GroupId group =
-      *number == 0 ? call.port().group : GroupId(static_cast<std::uint32_t>(*number));
-  const bool is_id = *number >= 0 && *number < kEveryGroup.value();
-  if (!is_id || !call.node().view.ModeOf(group)) {
+  const std::optional<GroupId> group = NamespaceOfDatabase(*number, call.home());
+  if (!group || !call.node().view.ModeOf(*group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
-    if (is_id && call.AwaitCatalogue()) return;
+    if (group && call.AwaitCatalogue()) return;
     return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
   }
+  if (*group == call.connection().scope().group && IsInTransaction(call)) return call.Ok();
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
-  if (!MayEnter(call, group)) return;
-  Enter(call, group);
+  if (!MayEnter(call, *group)) return;
+  Enter(call, *group);
   call.Ok();
 }
 

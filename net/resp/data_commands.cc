@@ -131,6 +131,11 @@ SetOptions ParseSetOptions(Words words, const TxnClock& clock) {
 
 }  // namespace
 
+std::optional<GroupId> NamespaceOfDatabase(std::int64_t number, GroupId home) {
+  if (number < 0 || number >= kEveryGroup.value()) return std::nullopt;
+  return number == 0 ? home : GroupId(static_cast<std::uint32_t>(number));
+}
+
 OpsFormatter Failing(std::string error) {
   return
       [error = std::move(error)](OpResults, const Result&, ValueWriter& out) { out.Error(error); };

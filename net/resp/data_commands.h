@@ -31,6 +31,10 @@ struct TxnDraft {
 using OpResults = std::span<const OpResult>;
 using OpsFormatter = std::function<void(OpResults ops, const service::Result&, ValueWriter&)>;
 
+// The namespace that a Redis database number stands for, whether it exists or not. Database 0 is the connection's `home`,
+// because libraries name it when they were given no database; any other number is an ID. nullopt: it is out of range.
+std::optional<GroupId> NamespaceOfDatabase(std::int64_t number, GroupId home);
+
 inline constexpr const char* kBadSyntax = "ERR syntax error";
 inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
 struct ParsedTtl {

@@ -42,6 +42,14 @@ bool RunsDuringMulti(const CommandInfo& info) {
          (info.run == RunDiscard && info.translate == nullptr);
 }
 
+// A transaction has one namespace. Some libraries select it again after each script that they queue.
+bool MayQueue(const Session& session, const CommandInfo& info, Words words) {
+  if (info.run != RunSelect) return info.may_be_queued();
+  const std::optional<std::int64_t> number = ParseInteger(words[1]);
+  return number &&
+         NamespaceOfDatabase(*number, session.home()) == session.connection().scope().group;
+}
+
 std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
   const NodeContext& node = session.node();
   if (node.users == nullptr) return std::nullopt;
@@ -132,7 +140,7 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));
   if (session.state().multi.is_open && !RunsDuringMulti(*info)) {
-    if (info->may_be_queued()) return QueueCommand(session, *info, words);
+    if (MayQueue(session, *info, words)) return QueueCommand(session, *info, words);
     return RefuseCommand(session,
                          absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
   }

@@ -53,8 +53,8 @@ void Queue(Session& call, Words words, const auto& make) {
   call.Error("TOOBIG transaction too large: " + ExceededText(limit, limits.txn_sizes()));
 }
 
-ProcedureCursors CursorsOf(Session& call) {
-  return {call.sessions().cursors, call.sessions().caches.cursors};
+ProcedureCaller CallerOf(Session& call) {
+  return {{call.sessions().cursors, call.sessions().caches.cursors}, call.home()};
 }
 
 // No step starts once the transaction has used the time of one script.
@@ -124,7 +124,7 @@ void RunStep(Session& call, PlannedStep step, Words words) {
   steps.push_back(std::move(step));
   call.Compute(std::make_shared<CommandProcedure>(
       std::move(steps), CommandProcedure::Form::kOneReply, call.state().version,
-      BytesOfArguments(words) + words.size() * sizeof(std::string), CursorsOf(call)));
+      BytesOfArguments(words) + words.size() * sizeof(std::string), CallerOf(call)));
 }
 
 void RunExec(Session& call, Words /*words*/) {
@@ -139,7 +139,7 @@ void RunExec(Session& call, Words /*words*/) {
                   [](const Multi::Queued& one) { return one.computation != nullptr; })) {
     return call.Compute(std::make_shared<CommandProcedure>(
         StepsOf(multi, call.node()), CommandProcedure::Form::kArrayOfReplies, call.state().version,
-        multi.bytes, CursorsOf(call)));
+        multi.bytes, CallerOf(call)));
   }
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {

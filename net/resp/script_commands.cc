@@ -30,7 +30,7 @@ class ScriptCommands final : public script::CommandRunner {
       : outer_(outer), write_error_(write_error) {}
 
   bool Run(Words words, std::string& reply) override {
-    Computation call(outer_.rows(), outer_.cursors(), reply, RespVersion::k2);
+    Computation call(outer_.rows(), outer_.caller(), reply, RespVersion::k2);
     const CommandInfo* const info = FindCommand(words[0]);
     if (const std::string error = WhyRefused(info, words); !error.empty()) {
       call.reply().Error(error);
@@ -51,7 +51,7 @@ class ScriptCommands final : public script::CommandRunner {
     if (!HasArity(*info, words.size()))
       return "ERR Wrong number of args calling Redis command from script";
     if (info->run == RunSelect)
-      return ParseInteger(words[1]) == outer_.rows().group().value()
+      return outer_.IsOwnDatabase(ParseInteger(words[1]))
                  ? ""
                  : "ERR a script cannot select another namespace";
     if (!info->may_be_queued() || info->access == Access::kAdmin || info->run == RunDiscard)

@@ -76,6 +76,14 @@ struct Multi {
   std::size_t computed_words = 0;  // the arguments of computations, which count as operations
 };
 
+// What a login as "user@namespace" or "user@namespace~mode" has named.
+struct LoginNamespace {
+  std::string user;
+  GroupId group;
+  std::optional<Mode> mode;  // pins the connection in every namespace that it selects
+  friend bool operator==(const LoginNamespace&, const LoginNamespace&) = default;
+};
+
 // What a client has set on its connection, beyond what the service keeps.
 struct ClientState {
   std::string name;
@@ -83,7 +91,7 @@ struct ClientState {
   RespVersion version = RespVersion::k2;
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
-  std::optional<Mode> login_mode;    // pins the connection in every namespace that it selects
+  std::optional<LoginNamespace> login_namespace;
 
   // What a login has opened (login.cc).
   std::string opened_by;          // the user's name; it stays when a reload logs the user out
@@ -173,6 +181,10 @@ class Session final : public Call {
 
   service::ConnectionId id() const { return id_; }
   RespPort port() const { return port_; }
+  // The namespace that database 0 stands for.
+  GroupId home() const {
+    return state_.login_namespace ? state_.login_namespace->group : port_.group;
+  }
   const service::ConnectionView& connection() const { return connection_; }
   ClientState& state() { return state_; }
   const ClientState& state() const { return state_; }

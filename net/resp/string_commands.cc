@@ -199,7 +199,7 @@ void ComputeCopy(Computation& call, Words words) {
     } else if (!Is(words[i], "DB") || i + 1 == words.size()) {
       return call.reply().Error(kBadSyntax);
     } else if (const std::optional<std::int64_t> id = ParseInteger(words[++i]);
-               id != call.rows().group().value()) {
+               !call.IsOwnDatabase(id)) {
       return call.reply().Error(id ? "ERR COPY cannot write to another namespace; use GET and SET"
                                    : kNotAnInteger);
     }

@@ -34,7 +34,8 @@ constexpr CommandInfo kCommands[] = {
      "Appends to the value of a key and returns the new length.", nullptr, TranslateAppend},
     {"auth", -2, kStranger, kNoKeys, "[user] password",
      "Authenticates the connection. A user name of the form user@namespace also selects that "
-     "namespace, and user@namespace~strong pins the connection to strong mode. A login as another "
+     "namespace and makes it database 0, and user@namespace~strong pins the connection to strong "
+     "mode. A login as another "
      "user ends all that the previous one had opened.",
      RunAuth},
     {"backup.age", 2, kAdmin, kNoKeys, "page",
@@ -308,8 +309,10 @@ constexpr CommandInfo kCommands[] = {
      RunScan, nullptr, ComputeScan},
     {"script", -2, kRead, kNoKeys, "LOAD script | EXISTS sha1… | FLUSH",
      "Manages the cached scripts. FLUSH needs `admin` on `*`.", RunScript},
-    {"select", 2, kOpen, kNoKeys, "number", "Selects the namespace of the connection by ID.",
-     RunSelect},
+    {"select", 2, kOpen, kNoKeys, "number",
+     "Selects the namespace of the connection by ID. 0 is the namespace of the login or of the "
+     "port, otherwise `default`. After WATCH or MULTI, only the current namespace is accepted.",
+     RunSelect, TranslateOk},
     {"set", -3, kWrite, kOneKey,
      "key value [NX | XX | IFEQ value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]",
      "Sets the value of a key, optionally with a condition and an expiry time.", nullptr,
