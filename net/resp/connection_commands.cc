@@ -119,6 +119,20 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
   return true;
 }
 
+// As `LogIn`. Some clients ignore a failed login, or try again with the password alone, which is the user "default".
+bool LogInByName(Session& call, std::string_view name, std::string_view password) {
+  ClientState& state = call.state();
+  if (LogIn(call, name, password)) {
+    state.has_failed_login = false;
+    return true;
+  }
+  const bool is_first = state.user == nullptr && !state.login_namespace &&
+                        call.port().kind == RespPort::Kind::kClient &&
+                        call.connection().scope().group == kDefaultNamespace;
+  state.has_failed_login |= is_first && name.find('@') != std::string_view::npos;
+  return false;
+}
+
 }  // namespace
 
 void RunQuit(Session& call, Words /*words*/) {
@@ -154,7 +168,7 @@ void RunHello(Session& call, Words words) {
       return call.Error("ERR Syntax error in HELLO");
     name = words[++i];
   }
-  if (auth_at != 0 && !LogIn(call, words[auth_at + 1], words[auth_at + 2])) return;
+  if (auth_at != 0 && !LogInByName(call, words[auth_at + 1], words[auth_at + 2])) return;
   if (call.node().users != nullptr && call.state().user == nullptr)
     return call.Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
@@ -171,7 +185,8 @@ void RunAuth(Session& call, Words words) {
     return call.Error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
-  if (LogIn(call, words.size() == 3 ? words[1] : "default", words.back())) call.Ok();
+  if (words.size() == 3 ? LogInByName(call, words[1], words[2]) : LogIn(call, "default", words[1]))
+    call.Ok();
 }
 
 void RunSelect(Session& call, Words words) {
@@ -199,6 +214,7 @@ void RunSpaceUse(Session& call, Words words) {
   if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
   if (const std::optional<Standing> other = Enter(call, *group, mode))
     return call.Fail(RefusalError(call.node(), *group, Refusal::kWrongEpoch, other));
+  call.state().has_failed_login = false;
   call.Ok();
 }
 

@@ -131,6 +131,14 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
         session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
   if (const auto why = WhyNotPermitted(session, *info, words))
     return RefuseCommand(session, why->message());
+  if (session.state().has_failed_login && info->access >= Access::kRead &&
+      info->grant_subject() == GrantSubject::kSelectedNamespace) {
+    // A client that has ignored the failure logs in again only on a new connection.
+    RefuseCommand(session,
+                  "NOAUTH not applied: the login as user@namespace has failed, so this connection "
+                  "has no namespace; connect and log in again");
+    return session.End();
+  }
   if (IsUnserved(session, *info)) {
     // Some libraries look for the master again after this error, and the others after a lost connection.
     RefuseCommand(session, NotServedText(session.node(), session.port().group));

@@ -92,6 +92,8 @@ struct ClientState {
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
   std::optional<LoginNamespace> login_namespace;
+  // Its first login named a namespace and has not succeeded, so its commands are not meant for the default one.
+  bool has_failed_login = false;
 
   // What a login has opened (login.cc).
   std::string opened_by;          // the user's name; it stays when a reload logs the user out
