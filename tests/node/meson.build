@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
+node_tests = ['admin_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'login_namespace_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
 
 sources = ['lock_schedules_test.cc']
 foreach name : node_tests
@@ -67,6 +67,7 @@ python_tests = {
   'lag_and_switch_test': [quorate, quorate_node, hung_disk],
   'late_deletes_test': [quorate_node],
   'late_recovery_test': [quorate_node],
+  'login_libraries_test': [quorate_node],
   'login_test': [quorate, quorate_node],
   'monitoring_test': [quorate_node],
   'mtu_test': [quorate, quorate_node],
