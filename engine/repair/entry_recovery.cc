@@ -49,6 +49,7 @@ class EntrySearch {
   std::vector<OriginEntry>& entries() { return batch_.origin_entries; }
 
   void EncodeEntry(std::size_t i) {
+    INVARIANT(entries().size() == writes_.size());
     entries()[i].payload = Payload(EncodeWrites(writes_[i]));
     spent_ += CostOf(entries()[i]) + 64 * writes_[i].size();
   }
@@ -126,11 +127,14 @@ bool EntryRecovery::AddPage(std::string_view bytes) {
     for (; bytes_ > kMaxBytes; rows_.erase(rows_.begin()))
       bytes_ -= MemoryOfRow(rows_.begin()->second);
   }
+  INVARIANT(bytes_ <= kMaxBytes);
+  INVARIANT(rows_.empty() == (bytes_ == 0));
   if (page->next) range_.from = *page->next;
   return page->next.has_value();
 }
 
 std::optional<LogBatch> EntryRecovery::Recover() const {
+  REQUIRE(!starts_.empty());
   for (const OriginPlace& start : starts_) {
     if (std::optional<LogBatch> batch = EntrySearch(start, anchor_, rows_).Run()) return batch;
   }

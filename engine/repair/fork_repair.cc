@@ -83,6 +83,8 @@ void ForkRepair::OnFork(MonoTime now) {
 }
 
 void ForkRepair::OnTimer(const Logs& logs) {
+  INVARIANT(job_ || reading_ == PortRequest());
+  INVARIANT(!job_ || is_alarm_on());
   const StepContext& step = logs.step();
   const MonoTime now = step.now.mono;
   if (now < wakeup_) return;
@@ -153,6 +155,7 @@ bool ForkRepair::Yields(const Logs& logs, const Era& era, NodeId peer, const Ori
 }
 
 void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
+  REQUIRE(!job_);
   for (const auto& [key, fork] : slot.era.branches().forks().table()) {
     const auto [peer, origin] = key;
     if (!fork.peers_tip || fork.is_beyond_repair ||
@@ -210,6 +213,7 @@ void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
     slot.era.core().branches.forks().Remove(job.peer, job.log.origin);
     return EndJob(logs);
   }
+  INVARIANT(job.next > logs.BoundsOf(job.log)->last);  // nothing is left to republish
   const std::optional<Incoming>& incoming = logs.raft(job.log).incoming();
   if (incoming && incoming->phase > InstallPhase::kWaiting) return;
   bool has_adopted = false;
@@ -327,6 +331,7 @@ void ForkRepair::Compare(const Logs& logs, EraSlot& slot, const LogBatch& own) {
 // Entries keep their timestamps, so that they lose to later writes of other nodes. But the maker wrote its branch after the
 // peer's, whatever its clock showed, and tombstones may have been collected up to the end of that.
 bool ForkRepair::Republish(const Logs& logs, EraSlot& slot, const LogBatch& own) {
+  REQUIRE(job_->last_common);
   Job& job = *job_;
   Stamp last = job.last_republished.value_or(job.is_own_branch ? job.peers_last.stamp : Stamp());
   const Version last_common = VersionOf(job.log.era, job.log.origin, *job.last_common);

@@ -86,6 +86,19 @@ bool YieldsAtGap(const Logs& logs, const LogId& log, std::uint64_t first, const 
   });
 }
 
+// What holds of a `LogRepair::Pass` after every step.
+void CheckPassInvariants(const LogId& log, const auto& pass) {
+  INVARIANT(pass.gap.has_value() == (pass.hole && !log.is_raft()));
+  INVARIANT(pass.unreadable == 0 || !log.is_raft());
+  if (!pass.hole) return;
+  const auto& hole = *pass.hole;
+  INVARIANT(pass.unreadable == 0);
+  INVARIANT(pass.next != 0);
+  INVARIANT(pass.next <= hole.position.number);
+  INVARIANT(pass.next == hole.position.number || !log.is_raft());
+  INVARIANT(hole.stop_at == kNever || hole.hopeless_rounds >= kHopelessRounds);
+}
+
 }  // namespace
 
 bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
@@ -141,6 +154,7 @@ void LogRepair::EndPasses(const Logs& logs) {
 }
 
 void LogRepair::Finish(const Logs& logs) {
+  for (const auto& [log, pass] : passes_) CheckPassInvariants(log, pass);
   if (reading_ != PortRequest()) return;
   // The logs take turns.
   auto at = passes_.upper_bound(last_read_);
@@ -215,6 +229,7 @@ void LogRepair::WakeReader(const Logs& logs, const LogId& log, Pass& pass) {
 
 // Each round reads the entry again, because a leader may have replaced it.
 void LogRepair::OnHole(const Logs& logs, const LogId& log, Pass& pass) {
+  REQUIRE(log.is_raft() || pass.gap);
   StepContext& step = logs.step();
   const MonoTime now = step.now.mono;
   const LogPosition position = logs.PositionOf(log, pass.gap ? pass.gap->wanted() : pass.next);
@@ -280,6 +295,7 @@ bool LogRepair::Rewrite(const Logs& logs, const LogId& log, Pass& pass, LogBatch
 
 // Acts on the replies that brought no entry.
 void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
+  REQUIRE(pass.hole);
   Hole& hole = *pass.hole;
   const Raft& raft = logs.raft(log);
   const std::uint64_t number = hole.position.number;
@@ -384,6 +400,8 @@ void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hol
 // ---- gaps in origin logs ---------------------------------------------------------------------------------------
 
 bool LogRepair::FindGap(const Logs& logs, const BatchRead& read, Pass& pass) const {
+  REQUIRE(!read.log.is_raft());
+  REQUIRE(!pass.gap);
   std::optional<GapAnchor> anchor = read.anchor;
   if (read.batch) anchor = GapAnchor{read.batch->before};
   pass.unreadable += std::min(logs.step().options.max_append_entries, OriginRead::kEntriesProbed);
@@ -394,6 +412,7 @@ bool LogRepair::FindGap(const Logs& logs, const BatchRead& read, Pass& pass) con
 }
 
 bool LogRepair::FillGap(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch) {
+  REQUIRE(pass.gap);
   const OriginGap::Proof proof = pass.gap->Prove(batch);
   if (proof == OriginGap::Proof::kRefuted) return false;
   pass.read_at = MonoTime();  // the next round asks for the rest
@@ -412,6 +431,7 @@ bool LogRepair::FillGap(const Logs& logs, const LogId& log, Pass& pass, LogBatch
 // A forked log is not compacted, but its repair needs no entry that the other branch has too. As there, that is an entry which
 // is no later than those that the peer has compacted.
 bool LogRepair::SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass) {
+  REQUIRE(pass.gap);
   const OriginPlace end = pass.gap->anchor().place;
   bool is_common = false;
   for (const auto& [member, reply] : pass.hole->replies) {
@@ -430,6 +450,7 @@ bool LogRepair::SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass
 }
 
 bool LogRepair::RecoverFromRows(const Logs& logs, const LogId& log, const Pass& pass) {
+  REQUIRE(pass.gap);
   const OriginGap& gap = *pass.gap;
   std::vector<OriginPlace> starts;
   if (gap.peers_end()) starts.push_back(*gap.peers_end());
@@ -444,6 +465,7 @@ bool LogRepair::RecoverFromRows(const Logs& logs, const LogId& log, const Pass& 
 }
 
 void LogRepair::ReadRows(const Logs& logs) {
+  REQUIRE(recovery_);
   StepContext& step = logs.step();
   const Raft& raft = logs.raft(recovery_->log);
   recovery_->step = step.last_port_request = Next(step.last_port_request);

@@ -64,6 +64,7 @@ PortRequest Logs::Read(const LogId& log, std::uint64_t first) const {
     const Index last = std::min(raft(log).log().last().index, Index(most));
     step().out.Emit(ReadLog{id, log.group, Index(first), last, options.max_append_bytes});
   } else {
+    REQUIRE(BoundsOf(log).value_or(LogBounds()).Contains(first));
     const OriginSeq last = std::min(OriginLogOf(log).last().seq, OriginSeq(most));
     step().out.Emit(ReadOrigin{id, log.group, log.era, log.origin, OriginSeq(first), last,
                                options.max_append_bytes});
@@ -72,6 +73,7 @@ PortRequest Logs::Read(const LogId& log, std::uint64_t first) const {
 }
 
 LogBatch Logs::Cached(const LogId& log, std::uint64_t first) const {
+  REQUIRE(BoundsOf(log));
   LogBatch batch;
   const auto copy = [&](const auto& from, auto at, auto& to) {
     for (std::size_t bytes = 0; from.IsCached(at) && bytes < step().options.max_append_bytes;
@@ -107,11 +109,13 @@ std::uint64_t Logs::Rewrite(const LogId& log, std::uint64_t first, LogBatch batc
       origin.Look(batch.before, entries) != OriginLog::Fit::kKnown)
     return 0;
   const std::size_t count = entries.size();
+  INVARIANT(first + count - 1 <= origin.last().seq.value());
   step().out.Record(RepairOrigin{log.group, log.era, log.origin, batch.before, std::move(entries)});
   return count;
 }
 
 void Logs::RetryReads(const LogId& log) const {
+  REQUIRE(BoundsOf(log));
   if (!log.is_raft()) {
     return eras_.Run(context_, *SlotOf(log),
                      [&](Era& era, EraContext&) { era.core().feed.RetryRead(log.origin); });
@@ -142,6 +146,7 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
 }
 
 void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
+  REQUIRE(BoundsOf(log));
   Raft& group = raft(log);
   if (log.is_raft()) {
     group.TrimLog({.bytes = 0, .lagging_bytes = 0});
@@ -167,6 +172,7 @@ void Logs::WithdrawSnapshotRequest(GroupId group) const {
 }
 
 void Logs::Discard(const LogId& log, std::uint64_t from) const {
+  REQUIRE(log.is_raft());
   raft(log).DiscardUncommitted(step(), Index(from));
   context_.groups.Touch(log.group);
 }

@@ -51,7 +51,7 @@ class Logs {
   std::vector<LogId> All() const;
   // nullopt: this node has no such log.
   std::optional<LogBounds> BoundsOf(const LogId& log) const;
-  // Requires: the log contains the entry.
+  // Requires: a Raft log contains the entry; an origin log need not.
   LogPosition PositionOf(const LogId& log, std::uint64_t number) const;
   // Where an origin log starts.
   OriginPlace StartOf(const LogId& log) const;

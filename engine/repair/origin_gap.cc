@@ -32,6 +32,8 @@ OriginGap::Proof OriginGap::Prove(LogBatch& batch) {
   if (offered < needed) {
     peers_end_ = PlaceAfter(batch);
     wanted_ = before + offered + 1;
+    INVARIANT(first_ < wanted_);
+    INVARIANT(wanted_ <= anchor_.last_unreadable());
     return Proof::kTooShort;
   }
   entries.resize(needed);
@@ -41,6 +43,8 @@ OriginGap::Proof OriginGap::Prove(LogBatch& batch) {
   // The peer's next batch is likely to be as long as this one.
   wanted_ = before + 1 - std::min(offered, before + 1 - first_);
   peers_end_.reset();
+  INVARIANT(first_ <= wanted_);
+  INVARIANT(wanted_ <= anchor_.last_unreadable() + 1);
   return Proof::kProven;
 }
 

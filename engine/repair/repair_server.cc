@@ -79,6 +79,11 @@ void RepairServer::OnRequest(const Logs& logs, NodeId from, GroupId group,
 bool RepairServer::OnRead(const Logs& logs, const BatchRead& read) {
   if (read.id != reading_) return false;
   reading_ = PortRequest();
+  INVARIANT(!queue_.empty());
+  const auto repeats_first = [this](const Queued& other) {
+    return other.from == queue_.front().from && other.log == queue_.front().log;
+  };
+  INVARIANT(std::none_of(queue_.begin() + 1, queue_.end(), repeats_first));
   Reply(logs, queue_.front(), read.batch.value_or(LogBatch()));
   queue_.pop_front();
   return true;
@@ -94,6 +99,7 @@ void RepairServer::Finish(const Logs& logs) {
       queue_.pop_front();
     }
   }
+  INVARIANT(queue_.empty() == (reading_ == PortRequest()));
 }
 
 void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch) {

@@ -14,6 +14,7 @@ SkippedWrites::SkippedWrites(std::vector<OriginId> origins, const KvMeta& own)
       horizon_(own.cleanup.empty() ? own.expired_before << kCounterBits : own.cleanup.horizon) {}
 
 bool SkippedWrites::AddPage(std::string_view bytes) {
+  REQUIRE(range_);
   const std::optional<ReadablePage> page = DecodeReadablePage(bytes, *range_);
   if (!page || page->end != page->next) return false;
   for (const MapRow& stored : page->rows) {

@@ -60,6 +60,7 @@ StateBuilder::Outcome StateBuilder::Advance(const Change& change) {
     if (!opened.ok()) return opened.status();
     machine_ = *std::move(opened);
   }
+  INVARIANT(machine_->space() == space_);
   if (absl::Status changed = change(*machine_); !changed.ok()) {
     machine_.reset();
     return changed;
@@ -158,6 +159,7 @@ StateBuilder::Outcome StateBuilder::Begin(const MapSpace& space, const ModeState
 }
 
 StateBuilder::Outcome StateBuilder::CopyRows(Generation source) {
+  REQUIRE(source != space_.generation);
   if (pending_.empty()) return Result{.is_done = true};
   const RowRange range = pending_.back();
   absl::StatusOr<ReadablePage> page = ReadPage({space_.group, source}, range);
@@ -218,12 +220,16 @@ StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
 }
 
 void StateBuilder::NoteGap(const ReadablePage& page) {
+  REQUIRE(!pending_.empty());
   const RowRange& range = pending_.back();
   if (page.end && page.end != page.next && gaps_.size() <= kMaxGaps)
     gaps_.push_back({range.table, *page.end, page.next ? page.next : range.to});
+  INVARIANT(gaps_.size() <= kMaxGaps + 1);
 }
 
 absl::Status StateBuilder::Overwrite(ReadablePage page) {
+  REQUIRE(!pending_.empty());
+  REQUIRE(!machine_);  // it would not notice the change
   RowRange& range = pending_.back();
   const Table table = range.table;
   absl::StatusOr<MapPage> old =

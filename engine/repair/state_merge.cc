@@ -35,6 +35,7 @@ EventualMerge::EventualMerge(StatePosition own, const Donor& donor, SkippedWrite
     : at_(std::move(own)), donors_{donor}, members_{donor.node}, skipped_(std::move(skipped)) {}
 
 EventualMerge::Action EventualMerge::TakeSkipped() {
+  REQUIRE(skipped_);
   phase_ = Phase::kTakeSkipped;
   if (std::optional<rebuild::Merge> writes = skipped_->TakeWrites()) return *std::move(writes);
   return FetchRows{donor(), skipped_->NextRange()};
@@ -60,11 +61,13 @@ EventualMerge::Action EventualMerge::CatchUp() {
   goal_ = at_.merged;
   goal_.Join(donors_.front().position.merged);
   if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
+  INVARIANT(at_.merged.Covers(goal_));
   phase_ = Phase::kTake;
   return rebuild::TakeRows{};
 }
 
 EventualMerge::Action EventualMerge::NextDonor() {
+  REQUIRE(has_donors());
   donors_.pop_front();
   return CatchUp();
 }
@@ -72,10 +75,13 @@ EventualMerge::Action EventualMerge::NextDonor() {
 EventualMerge::Action EventualMerge::MergeAgain() {
   phase_ = Phase::kMergeAgain;
   if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
+  INVARIANT(at_.merged.Covers(goal_));
+  INVARIANT(skipped_ || at_.applied.index == donors_.front().position.applied.index);
   return has_gaps_ ? NextDonor() : End{true};
 }
 
 std::optional<LogPosition> EventualMerge::NextEntry() const {
+  REQUIRE(has_donors());
   for (const OriginAt& last : goal_.origins()) {
     if (!at_.merged.Holds(last))
       return LogPosition{at_.mode.era, last.origin, at_.merged.Of(last.origin).value() + 1, {}};
@@ -86,6 +92,8 @@ std::optional<LogPosition> EventualMerge::NextEntry() const {
 }
 
 EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
+  REQUIRE(has_donors());
+  REQUIRE(phase_ != Phase::kConfirm);
   if (!done.ok) return End{};
   at_ = done.position;
   if (phase_ == Phase::kTakeSkipped) return TakeSkipped();
@@ -98,6 +106,8 @@ EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
 }
 
 EventualMerge::Action EventualMerge::OnRows(const Payload& bytes) {
+  REQUIRE(has_donors());
+  REQUIRE(phase_ == Phase::kTake || phase_ == Phase::kConfirm || phase_ == Phase::kTakeSkipped);
   if (bytes.empty()) return End{};
   if (phase_ == Phase::kTakeSkipped) return OnSkippedRows(bytes);
   if (phase_ == Phase::kTake) return rebuild::TakeRows{bytes};
@@ -107,6 +117,8 @@ EventualMerge::Action EventualMerge::OnRows(const Payload& bytes) {
 }
 
 EventualMerge::Action EventualMerge::OnEntries(LogBatch batch) {
+  REQUIRE(phase_ == Phase::kCatchUp || phase_ == Phase::kMergeAgain);
+  REQUIRE(NextEntry());
   const LogPosition wanted = *NextEntry();
   const bool is_raft = wanted.origin == OriginId();
   const bool has_entry =

@@ -149,6 +149,30 @@ void CutAfterSwitch(EntryList& entries) {
   if (found != entries.end()) entries.erase(found + 1, entries.end());
 }
 
+// What holds of a `StateRebuild::Round` after every step.
+void CheckRoundInvariants(const auto& round) {
+  using Phase = decltype(round.phase);
+  const auto is_in = [&](auto... phases) { return ((round.phase == phases) || ...); };
+  INVARIANT(round.generation != round.source);
+  INVARIANT(round.awaited != PortRequest());
+  INVARIANT(!round.targets.empty() || is_in(Phase::kSurvey, Phase::kReplay, Phase::kVerify));
+  INVARIANT(round.at || is_in(Phase::kSurvey, Phase::kCopy, Phase::kReplay));
+  INVARIANT(!round.at || !is_in(Phase::kSurvey, Phase::kCopy));
+  INVARIANT(!round.donors.empty() || !is_in(Phase::kFill));
+  INVARIANT(round.merge || !is_in(Phase::kMerge));
+  if (round.merge) {
+    INVARIANT(round.own);
+    INVARIANT(round.targets.size() == 1);
+    INVARIANT(round.merge->has_donors());
+  }
+  if (!round.request) return;
+  INVARIANT(round.request->attempts > 0);
+  INVARIANT(round.request->attempts <= kMaxRowRequestAttempts);
+  INVARIANT(round.request->entry || is_in(Phase::kSurvey, Phase::kFill, Phase::kMerge));
+  INVARIANT(!round.request->entry || is_in(Phase::kAdvance, Phase::kMerge, Phase::kReplay));
+  INVARIANT(!is_in(Phase::kFill) || round.request->to == round.donors.front());
+}
+
 }  // namespace
 
 // A state does not say which branch of a forked log it has merged (ADR 20).
@@ -190,6 +214,7 @@ void StateRebuild::Finish(const Logs& logs) {
   if (round_ &&
       (!lost_.contains(round_->group) || raft(logs).log().start().generation != round_->source))
     CancelRound(logs);
+  if (round_) CheckRoundInvariants(*round_);
 }
 
 MonoTime StateRebuild::NextWakeup() const {
@@ -219,6 +244,7 @@ void StateRebuild::OnTimer(const Logs& logs, const LogRepair& log_repair) {
 }
 
 void StateRebuild::BeginRound(const Logs& logs, GroupId group, bool may_replay) {
+  REQUIRE(!round_);
   Raft& lost = logs.raft({group});
   const LogStart& start = lost.log().start();
   Generation& generation = lost_.at(group).generation;
@@ -271,6 +297,9 @@ void StateRebuild::CancelRound(const Logs& logs) {
 // ---- a round ---------------------------------------------------------------------------------------------------
 
 void StateRebuild::Run(const Logs& logs, rebuild::Operation operation) {
+  REQUIRE(round_);
+  // A round waits for one thing at a time.
+  REQUIRE(!round_->request || std::holds_alternative<rebuild::Discard>(operation));
   const bool reads_source = std::holds_alternative<rebuild::ReadRows>(operation);
   round_->awaited = NewRebuildId(logs);
   logs.step().out.Emit(RebuildStep{round_->awaited, round_->group,
@@ -309,6 +338,8 @@ void StateRebuild::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
 }
 
 void StateRebuild::BeginSurvey(const Logs& logs) {
+  REQUIRE(round_->members.empty());
+  REQUIRE(round_->donors.empty());
   round_->phase = Phase::kSurvey;
   round_->at.reset();
   for (const NodeId member : raft(logs).configuration().Members()) {
@@ -318,6 +349,7 @@ void StateRebuild::BeginSurvey(const Logs& logs) {
 }
 
 void StateRebuild::SurveyNext(const Logs& logs) {
+  REQUIRE(round_->phase == Phase::kSurvey);
   Round& round = *round_;
   if (!round.donors.empty()) {
     round.request = Request{round.donors.front(), Payload()};
@@ -377,6 +409,7 @@ void StateRebuild::FailTarget(const Logs& logs) {
 
 // A peer leaves alone what it cannot read itself. In the second turn, each peer's rows therefore meet those of all others.
 void StateRebuild::BeginFill(const Logs& logs) {
+  REQUIRE(!round_->targets.empty());
   Round& round = *round_;
   const Target& target = round.targets.front();
   const bool is_own = target.owner == raft(logs).self();
@@ -410,6 +443,7 @@ void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
 }
 
 void StateRebuild::FillFromNext(const Logs& logs) {
+  REQUIRE(round_->phase == Phase::kFill);
   round_->donors.pop_front();
   if (!round_->donors.empty()) return Run(logs, rebuild::Fill{});
   if (!round_->merge) return FailTarget(logs);
@@ -420,6 +454,7 @@ void StateRebuild::FillFromNext(const Logs& logs) {
 }
 
 void StateRebuild::SendRequest(const Logs& logs) {
+  REQUIRE(round_->request);
   StepContext& step = logs.step();
   Request& request = *round_->request;
   if (step.version < kClusterVersion5 || step.peers.SessionOf(request.to) == LinkSession() ||
@@ -451,6 +486,7 @@ void StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
   const BootNumber boot = logs.step().peers.BootOf(from);
   if (round_->phase == Phase::kMerge) {
     // A restart can take a state back, and then to the same position again.
+    INVARIANT(std::ranges::count(round_->members, from, &Target::owner) > 0);
     const Target& donor = *std::ranges::find(round_->members, from, &Target::owner);
     if (donor.boot != boot) return OnNoReply(logs);
     round_->targets.front().witness = donor.witness;
@@ -467,6 +503,7 @@ void StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
 
 // No digest vouches for a merge, so it comes last. It starts over from the own state, whose sessions the peers complete as before.
 void StateRebuild::BeginMerge(const Logs& logs) {
+  REQUIRE(!round_->merge);
   Round& round = *round_;
   if (!round.own) return FailRound(logs);
   const bool awaits_branch = AwaitsBranch(logs, raft(logs));
@@ -485,6 +522,7 @@ void StateRebuild::BeginMerge(const Logs& logs) {
 }
 
 void StateRebuild::ContinueMerge(const Logs& logs, EventualMerge::Action action) {
+  REQUIRE(round_->merge);
   Round& round = *round_;
   round.phase = Phase::kMerge;
   const Match actions{
@@ -537,6 +575,8 @@ bool StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
 
 // An era's origin logs are merged before the next Raft entry, so they hold whatever that entry needs.
 void StateRebuild::ReplayNext(const Logs& logs) {
+  REQUIRE(round_->phase == Phase::kAdvance || round_->phase == Phase::kReplay);
+  REQUIRE(round_->at);
   Round& round = *round_;
   const StatePosition& at = *round.at;
   const Raft& own = raft(logs);
@@ -576,6 +616,7 @@ void StateRebuild::ReplayNext(const Logs& logs) {
   if (at.applied.index >= upto) return OnReplayEnded(logs, LogsContinue(logs, own, at));
   if (upto > own.log().durable() || (target == nullptr && upto > own.commit()))
     return OnReplayEnded(logs, false);
+  INVARIANT(logs.BoundsOf({round.group})->Contains(at.applied.index.value() + 1));
   round.awaited = logs.Read({round.group}, at.applied.index.value() + 1);
 }
 
@@ -629,6 +670,7 @@ void StateRebuild::OnReplayEnded(const Logs& logs, bool is_complete) {
 }
 
 void StateRebuild::Install(const Logs& logs) {
+  REQUIRE(round_->phase == Phase::kVerify);
   const Round& round = *round_;
   Raft& own = raft(logs);
   const Target* const target = round.targets.empty() ? nullptr : &round.targets.front();
