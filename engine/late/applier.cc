@@ -58,6 +58,7 @@ void LateApplier::OnRemove(std::string_view key, const RowOverlay::Slot& slot) {
 
 void LateApplier::EndEntry() {
   if (state_.eras.empty()) return;
+  INVARIANT(rows_.deletes().is_recording == was_open_);
   RequestedDeletes& deletes = rows_.deletes();
   if (deletes.has_range) RaiseFloor(version());
   for (const std::string_view key : deletes.keys)
@@ -101,10 +102,13 @@ bool LateApplier::IsStrongEra(std::uint32_t era) const {
 
 absl::StatusOr<LateReply> LateApplier::Apply(std::string_view payload) {
   const std::uint64_t records = state_.list.count;
+  const LateState before = state_;
   LateStatus status = LateStatus::kMalformed;
   if (const std::optional<LateEntry> entry = DecodeLateEntry(payload))
     status = std::visit([this](const auto& one) { return Run(one); }, *entry);
   if (!status_.ok()) return status_;
+  INVARIANT(status == LateStatus::kDone || state_ == before);
+  INVARIANT(before.floor <= state_.floor);
   EndEntry();
   return LateReply{status, state_, state_.list.count == 0 ? records : 0};
 }
@@ -231,6 +235,8 @@ bool LateApplier::Decide(const Write& write) {
 }
 
 bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
+  REQUIRE(meta_.mode.mode == Mode::kStrong);
+  REQUIRE(state_.IsOpen(write.made.era));
   ++state_.applied;
   const std::string rank = EncodeLateRank(write.rank());
   const RowView row{.version = version(),
@@ -259,6 +265,7 @@ ConflictWrite LateApplier::WriterOf(const RowView& row) const {
 
 // Requires: the write outranks `last`.
 bool LateApplier::WasSeen(const Write& write, const RowView& last) const {
+  REQUIRE(LateRankOf(last) < write.rank());
   const ConflictWrite writer = WriterOf(last);
   const Version own = write.is_refresh ? write.value_version : write.made;
   if (writer.is_strong || writer.version.origin == own.origin) return true;

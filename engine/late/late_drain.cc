@@ -100,6 +100,7 @@ void LateDrain::Drive(ReplicaContext& context, bool may_keep_logs) {
 }
 
 void LateDrain::DriveGroup(ReplicaContext& context, Raft& raft) {
+  REQUIRE(HasUsableLateState(raft));
   Drain& drain = drains_[raft.group()];
   std::optional<LateLogId> oldest;
   for (const LateLogId& id : context.late.IdsOf(raft.group())) {
@@ -266,6 +267,8 @@ bool LateDrain::OnRead(ReplicaContext& context, const OriginRead& read) {
 void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
   Window& window = drain.window;
   const LateLog& late = context.late.logs().at(window.id);
+  REQUIRE(late.pending() > 0);
+  INVARIANT(!window.next || !window.reader.is_reading());
   if (!late.is_checked) return;
   const auto is_busy = [](const auto& one) { return !one.second.window.is_idle(); };
   if (window.is_idle()) {
@@ -282,6 +285,7 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
     const bool needs_branch = (window.next->lost > 0 || !raft.late().IsOpen(window.id.era)) &&
                               cursor.branch == NodeId() && !IsFallbackLog(raft, window.id);
     if (!needs_branch || window.sent.empty()) {
+      INVARIANT(std::cmp_less_equal(std::ranges::count_if(drains_, is_busy), kMaxNamespaces));
       if (needs_branch) cursor = {context.self(), OriginPlace()};
       SendPage(context, raft, drain, *std::move(window.next));
       window.next.reset();
@@ -297,6 +301,9 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
 void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, LatePage page) {
   Window& window = drain.window;
   const Cursor& cursor = drain.cursors.at(window.id);
+  REQUIRE(!window.is_full());
+  REQUIRE(page.end.seq <= context.late.logs().at(window.id).log.durable());
+  INVARIANT(cursor.branch == NodeId() || cursor.branch == context.self());
   SOMETIMES(page.lost > 0, "late.gap_skipped");
   SOMETIMES(true, "late.page_sent");
   std::size_t writes = 1;
@@ -317,6 +324,9 @@ void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, Late
 }
 
 void LateDrain::Settle(ReplicaContext& context, Raft& raft, Drain& drain, const LateEra& era) {
+  REQUIRE(drain.window.is_idle());
+  REQUIRE(context.late.Pending(raft.group()).entries == 0);
+  REQUIRE(!HoldsEntriesOfDebt(context.late, raft, era.era));
   if (std::exchange(drain.debt, era.since) != era.since) {
     drain.debt_write = context.step.out.Record(ActInMode{raft.group(), raft.applied()});
     drain.retry_at = kNever;
@@ -328,6 +338,7 @@ void LateDrain::Settle(ReplicaContext& context, Raft& raft, Drain& drain, const 
 
 // A refusal is treated like a lost message.
 void LateDrain::Propose(ReplicaContext& context, Raft& raft, Payload payload) {
+  REQUIRE(raft.leader() != NodeId());
   const RequestId id = last_request_ = Next(last_request_);
   if (raft.leads()) {
     raft.Propose(context.step, EntryKind::kLate, std::move(payload),

@@ -21,6 +21,13 @@ std::uint32_t FirstEraKeptForAbsentees(const Raft& raft) {
   return first;
 }
 
+void CheckLateLogInvariants(const LateLog& late) {
+  INVARIANT(late.log.dropped().seq <= late.decided.seq);
+  INVARIANT(late.decided.seq <= late.log.last().seq);
+  INVARIANT(late.trim_to.seq <= late.decided.seq);
+  INVARIANT(!late.log.IsCached(late.log.durable()));
+}
+
 }  // namespace
 
 void LateLogs::Recover(const Recovered& recovered) {
@@ -77,6 +84,7 @@ void LateLogs::OnPersisted(GroupId group, PersistSeq upto) {
 
 void LateLogs::SetDecided(const LateLogId& id, const OriginPlace& place) {
   LateLog& late = logs_.at(id);
+  REQUIRE(place.seq <= late.log.last().seq);
   if (place.seq > late.decided.seq) late.decided = place;
 }
 
@@ -85,12 +93,15 @@ void LateLogs::TouchGroups(ReplicaContext& context) const {
 }
 
 void LateLogs::Release(ReplicaContext& context, const Raft& raft, bool may_keep_logs) {
+  REQUIRE(!raft.replays());
   const auto held = groups_.find(raft.group());
   if (held == groups_.end()) return;
   bool needs_flush = false;
   std::uint32_t first_kept = may_keep_logs ? FirstEraKeptForAbsentees(raft) : raft.mode().era;
   for (const LateLogId& id : IdsOf(raft.group())) {
     LateLog& late = logs_.at(id);
+    CheckLateLogInvariants(late);
+    INVARIANT(held->second.eras.contains(id.era));
     if (late.pending() > 0) first_kept = std::min(first_kept, id.era);
     if (ModeOfEra(raft.mode(), id.era) != Mode::kStrong || late.decided == late.log.dropped())
       continue;
@@ -104,6 +115,7 @@ void LateLogs::Release(ReplicaContext& context, const Raft& raft, bool may_keep_
   for (auto& [number, era] : held->second.eras) {
     era.has_ended = number < raft.mode().era;
     if (number >= first_kept) continue;
+    INVARIANT(era.has_ended);
     needs_flush = true;
     if (era.drop_at == Index()) era.drop_at = raft.applied();
   }
@@ -129,6 +141,7 @@ void LateLogs::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) 
 }
 
 void LateLogs::Delete(ReplicaContext& context, const Raft& raft, Index flushed) {
+  REQUIRE(!raft.replays());
   const GroupId group = raft.group();
   Outbox& out = context.step.out;
   std::map<std::uint32_t, HeldEra>& eras = groups_.at(group).eras;
@@ -143,6 +156,7 @@ void LateLogs::Delete(ReplicaContext& context, const Raft& raft, Index flushed) 
   for (const LateLogId& id : IdsOf(group)) {
     LateLog& late = logs_.at(id);
     if (late.trim_to.seq <= late.log.dropped().seq || flushed < late.trim_at) continue;
+    INVARIANT(late.trim_to.seq <= late.decided.seq);
     late.log.OnMerged(late.trim_to.seq);
     late.log.DropTo(late.trim_to);
     // Should the state store be lost, the node must not serve from a state without these writes.

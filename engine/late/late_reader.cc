@@ -24,6 +24,8 @@ void LateReader::Read(StepContext& step, const LateLogId& id, const OriginLog& l
 }
 
 void LateReader::Request(StepContext& step, const LateLogId& id, OriginSeq first) {
+  REQUIRE(after_ < first);
+  REQUIRE(first <= end_.seq);
   const EraOptions& options = step.options.era;
   const std::size_t count = std::min(options.max_entries, kMaxPageEntries);
   const OriginSeq last = std::min(end_.seq, OriginSeq(first.value() + count - 1));
@@ -35,6 +37,8 @@ void LateReader::Request(StepContext& step, const LateLogId& id, OriginSeq first
 
 std::optional<LatePage> LateReader::OnRead(StepContext& step, const OriginLog& log,
                                            const OriginRead& read) {
+  REQUIRE(is_reading());
+  REQUIRE(Awaits(read));
   request_ = {};
   if (log.dropped().seq > after_) return std::nullopt;
   if (read.entries.empty() && probed_ < end_.seq) {

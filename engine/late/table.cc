@@ -95,11 +95,13 @@ RowView LateTable::FindMarker(std::string_view key) {
 }
 
 void LateTable::AddMarker(std::string_view key, RowView marker) {
+  REQUIRE(marker.tombstone());
   const RowRank rank = LateRankOf(marker);
   if (rank <= state_.floor || rank <= LateRankOf(FindMarker(key))) return;
   std::string stored_key = LateKey(MarkerPrefix(state_.marker_set), key);
   LateRows& rows = state_.markers.rows;
   if (marker_ && !is_marker_old_) {
+    INVARIANT(rows.count > 0);
     --rows.count;
     rows.bytes -= stored_key.size() + marker_->size();
     rows.digest -= DigestOfMapRow(Table::kLate, stored_key, *marker_);
@@ -123,6 +125,7 @@ void LateTable::DropMarkers() {
 }
 
 void LateTable::List(const Conflict& record) {
+  REQUIRE(record.late != LateReason::kNotLate);
   std::string key = LateKey(kLateListPrefix, record.Position());
   if (Get(key, state_.list)) return;
   std::string value;
