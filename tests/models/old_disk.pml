@@ -1,0 +1,290 @@
+/* Raft with nodes that return from old copies of their disks (docs/internals/old-disks.md). watermark.pml covers how they notice.
+
+Properties
+  leader_complete   A leader has every entry that was committed in its term or an earlier one. Only after a majority was
+                    recovering at once may it lack an entry, and only one that no voter's disk held.
+  one_leader        A term has one leader. After a majority was recovering at once, a term that left no entry may be won again.
+  reads_fresh       No leader can confirm a read after a later leader has committed.
+  loss_reported     A leader commits without an entry that was once committed only after the alarm writes_may_be_missing.
+  can_elect         With all nodes up, some node can win an election. It then commits with all voters, which ends the recoveries.
+  pauses            Nothing new commits while the dead and the recovering voters are a majority.
+  discard_safe      A leader discards no entry that was committed in its term or an earlier one.
+
+Bounds
+  NODES       nodes
+  OLD, NEW    the voters before and after a membership change, as bit masks; 255: all nodes. The others are learners.
+  CHANGE      the entry that holds the change
+  JOINT       1: it enters a joint configuration, and the next entry of that term leaves it;
+              0: OLD and NEW differ by at most one voter
+  TERMS       terms; node 0 leads term 0
+  ENTRIES     entries per term; TERMS * ENTRIES <= 8
+  SETTLED     1: at the start, all nodes hold the first entry and it is committed
+  CANDIDATES  the nodes that campaign, as a bit mask
+  RESTORED    the nodes that can be restored, as a bit mask
+  RESTORES    restores in all
+  DEAD        the nodes that die for good at the first restore, as a bit mask
+  UNANIMOUS   1: a recovering candidate needs all voters, as in the engine; 0: any quorum
+  DAMAGE      1: a leader may find any entry damaged, as in discard.pml; needs OLD = NEW
+
+Abstractions
+  Entries are numbered in the order of their terms, and a log is a set of them. The larger mask is the more up-to-date log.
+  A restore goes back to any earlier term and any prefix of the log, and forgets the vote. Late appends bring back other branches.
+  The node notices it at once, and every write is synced at once. A crash only ends a leadership, so it needs no step.
+  A node sends every reply that it could send, and a leader may act on any reply that it ever got in its term.
+  A restore that leaves a majority recovering outlasts all campaigns, and the appends in flight whose entry no disk holds.
+  Otherwise a forgotten leader's entry could reach a voter after its vote, and the term would be won again.
+  Only a recovering candidate holds a pre-vote, in one step. The others campaign at will, as after a transfer.
+  Any entry that was appended after the restore can end the recovery. The engine appends a barrier for that.
+  Left out: a restore that is noticed late or never, a second membership change, compaction and snapshots.
+*/
+#include "common.pml"
+
+mtype = { RECOVERING_VOTE_COUNTS, RECOVERING_ACK_COUNTS, RECOVERING_HEARTBEAT_COUNTS, RECOVERING_WINS_BY_MAJORITY,
+          CATCHING_UP_IS_ENOUGH, READ_INDEX_IS_ENOUGH, RECOVERING_LACK_COUNTS, ONLY_MAJORITIES, ALARM_NEEDS_ALL };
+hidden byte leader_complete, one_leader, reads_fresh, loss_reported, can_elect, pauses, discard_safe;
+
+typedef Node {
+  byte term, log;
+  byte granted, granted_clean;  /* a candidate's votes, and those without the flag */
+  byte since;                   /* while it recovers: the entries that were appended after the restore */
+  byte vote;                    /* the candidate, as a set */
+  bool leads, recovering
+}
+typedef Term {
+  byte sent;                /* the leader's log; its appends can arrive after it has stepped down */
+  byte committed;           /* without the entries that a majority of old disks has lost */
+  byte acked[NODES];        /* the entries that each node has acknowledged in this term */
+  byte acked_clean[NODES];  /* those that it has acknowledged without the flag */
+  byte absent[NODES]        /* the entries for which it has replied kAbsent in this term */
+}
+Node node[NODES];
+Term terms[TERMS];
+byte restores;
+bool majority_was_old, has_lost, alarm;
+hidden byte i, j, t, entries, held, nodes, clean, sound, found;
+
+#define me node[n]
+#define my_term terms[me.term]
+#if NODES > TERMS * ENTRIES
+#define LAST_ARGUMENT NODES - 1
+#else
+#define LAST_ARGUMENT TERMS * ENTRIES - 1
+#endif
+#define ALL (BIT(NODES) - 1)
+#define OF_TERM(t) ((BIT(ENTRIES) - 1) << (t) * ENTRIES)
+#define UP_TO(log, e) ((log) & (BIT(e + 1) - 1))
+#define IS_UP(n) (!HAS(DEAD, n) || restores == 0)
+#define SET_OF(set, condition) set = 0; EACH_NODE(i) { set = set | ((condition) << i) }
+#define IS_MAJORITY(set, voters) (2 * SIZE((set) & voters & ALL) > SIZE(voters & ALL))
+#define IS_QUORUM_OF(set, clean, voters) (IS_MAJORITY(clean, voters) || BUG != ONLY_MAJORITIES && SUBSET(voters & ALL, set))
+/* The last configuration in a log has one set of voters, or both. */
+#define USES_NEW(log) HAS(log, CHANGE)
+#define USES_OLD(log) (!HAS(log, CHANGE) || JOINT && !HAS(log, CHANGE + 1))
+#if OLD == NEW
+#define IS_QUORUM(set, clean, log) IS_QUORUM_OF(set, clean, OLD)
+#define SOME_MAJORITY(set, log) IS_MAJORITY(set, OLD)
+#else
+#define IS_QUORUM(set, clean, log) \
+  ((!USES_OLD(log) || IS_QUORUM_OF(set, clean, OLD)) && (!USES_NEW(log) || IS_QUORUM_OF(set, clean, NEW)))
+#define SOME_MAJORITY(set, log) (USES_OLD(log) && IS_MAJORITY(set, OLD) || USES_NEW(log) && IS_MAJORITY(set, NEW))
+#endif
+/* Whether these nodes, of which the clean ones do not recover, elect node n. */
+#define ELECTS(set, clean, n) \
+  IS_QUORUM(set, (node[n].recovering && UNANIMOUS && BUG != RECOVERING_WINS_BY_MAJORITY -> 0 : clean), node[n].log)
+
+inline EnterTerm(next) {
+  me.term = next; me.vote = 0; me.leads = false; me.granted = 0; me.granted_clean = 0
+}
+
+inline AppendOwn(entry) {
+  me.log = me.log | BIT(entry); my_term.sent = me.log;
+  EACH_NODE(i) { node[i].since = node[i].since | (node[i].recovering << entry) }
+}
+
+inline GrantVote(candidate) {
+  me.vote = BIT(candidate);
+  node[candidate].granted = node[candidate].granted | BIT(n);
+  node[candidate].granted_clean = node[candidate].granted_clean | ((!me.recovering || BUG == RECOVERING_VOTE_COUNTS) << n)
+}
+
+/* The copy has the term of entry e, and the entries before it.
+   Code: Raft::BeginRecovery */
+inline Restore() {
+  HAS(RESTORED, n) && restores < RESTORES && e / ENTRIES <= me.term ->
+  restores++; EnterTerm(e / ENTRIES); me.log = me.log & (BIT(e) - 1); me.recovering = true; me.since = 0;
+  SET_OF(nodes, node[i].recovering);
+  TRY(IS_MAJORITY(nodes, OLD) || IS_MAJORITY(nodes, NEW) ->
+      majority_was_old = true;
+      EACH_NODE(i) { node[i].granted = 0; node[i].granted_clean = 0 };
+      entries = 0; held = 0;
+      EACH_NODE(i) { held = held | node[i].log; entries = entries | (HAS(OLD & NEW, i) -> node[i].log : 0) };
+      /* An entry of an earlier term is safe only below one of the term that committed it. */
+      for (t : 0 .. TERMS - 1) {
+        found = terms[t].committed & (entries & OF_TERM(t) & terms[t].committed -> entries : 0);
+        has_lost = has_lost || found != terms[t].committed;
+        terms[t].committed = found; terms[t].sent = terms[t].sent & held
+      })
+}
+
+/* On any message from node e.
+   Code: Raft::BecomeFollower */
+inline LearnTerm() {
+  e < NODES && me.term < node[e].term -> EnterTerm(node[e].term)
+}
+
+/* The bug also skips the pre-vote, which by itself keeps a node out of a term that it has led (UNANIMOUS=0).
+   Code: Raft::BecomePreCandidate, Raft::BecomeCandidate, Raft::OnTimeoutNow */
+inline Campaign() {
+  HAS(CANDIDATES, n) && me.term < TERMS - 1 ->
+  SET_OF(nodes, IS_UP(i) && node[i].term <= me.term && node[i].log <= me.log);
+  SET_OF(clean, !node[i].recovering);
+  TRY(!me.recovering || BUG == RECOVERING_WINS_BY_MAJORITY || ELECTS(nodes, nodes & clean, n) ->
+      EnterTerm(me.term + 1); GrantVote(n))
+}
+
+/* For candidate e. A node that has voted for it grants the vote again, so the candidate may be one that has forgotten the first.
+   Code: Raft::OnVoteRequest, Raft::OnVoteReply */
+inline Vote() {
+  e < NODES && e != n && node[e].granted != 0 && me.log <= node[e].log &&
+  (me.term < node[e].term || me.term == node[e].term && SUBSET(me.vote, BIT(e))) ->
+  EnterTerm(node[e].term); GrantVote(e)
+}
+
+/* Code: Raft::CountVotes, QuorumVote, Raft::BecomeLeader */
+inline Elect() {
+  me.granted != 0 && ELECTS(me.granted, me.granted_clean, n) ->
+  SET_OF(nodes, node[i].leads && node[i].term == me.term || (node[i].log & OF_TERM(me.term)) != 0);
+  CHECK(one_leader, nodes == 0 && (my_term.sent == 0 || majority_was_old));
+  GOAL(recovering_node_leads, me.recovering);
+  me.leads = true; me.granted = 0; me.granted_clean = 0;
+  EACH_NODE(i) { node[i].since = node[i].since & ~OF_TERM(me.term) };
+  AppendOwn(me.term * ENTRIES)
+}
+
+/* A leader changes the configuration only after it has committed all its entries.
+   Code: Raft::AppendOwn, Raft::ProposeConfiguration, Raft::DriveConfiguration */
+inline Propose() {
+  me.leads && e / ENTRIES == me.term && !HAS(me.log, e) && HAS(me.log, e - 1) &&
+  (OLD == NEW || e < CHANGE || e > CHANGE + JOINT || HAS(my_term.committed, e - 1)) -> AppendOwn(e)
+}
+
+/* Code: Raft::OnAppendRequest, Raft::AppendFromLeader */
+inline Append() {
+  !me.leads && HAS(my_term.sent, e) && !HAS(me.log, e) -> me.log = UP_TO(my_term.sent, e); me.granted = 0; me.granted_clean = 0
+}
+
+/* Code: Raft::MaybeCommit, QuorumIndex, HasMajorityIn */
+inline Commit() {
+  me.leads && e / ENTRIES == me.term && HAS(me.log & ~my_term.committed, e) ->
+  SET_OF(nodes, HAS(my_term.acked[i], e));
+  SET_OF(clean, HAS(my_term.acked_clean[i], e));
+  TRY(IS_QUORUM(nodes, clean, me.log) ->
+      alarm = alarm || (BUG == ALARM_NEEDS_ALL -> clean == 0 : SOME_MAJORITY(nodes & ~clean, me.log));
+      SET_OF(found, (node[i].since & BIT(e)) != 0);
+      CHECK(loss_reported, alarm || !has_lost || found == 0);
+      CHECK(pauses, DEAD == 0 || found == 0 || !IS_MAJORITY(DEAD | found, OLD));
+      my_term.committed = UP_TO(me.log, e))
+}
+
+/* Code: Raft::NoteRecovery, Raft::HasRecovered, Raft::EndRecoveryAt */
+inline EndRecovery() {
+  me.recovering ->
+  SET_OF(nodes, node[i].term == me.term && !node[i].recovering);
+  SET_OF(found, node[i].term == me.term && node[i].leads);
+  TRY((me.since & me.log & my_term.committed & OF_TERM(me.term)) != 0 ||
+      found != 0 && my_term.committed != 0 && SUBSET(my_term.committed, me.log) &&
+      (BUG == CATCHING_UP_IS_ENOUGH || BUG == READ_INDEX_IS_ENOUGH && IS_QUORUM(nodes, nodes, me.log)) ->
+      GOAL(recovers_after_majority_was_old, majority_was_old && !has_lost && terms[0].committed != 0 && me.term > 0);
+      GOAL(recovers_after_loss, has_lost);
+      GOAL(recovers_across_change, OLD != NEW && !HAS(me.since, CHANGE) && !USES_OLD(me.log));
+      me.recovering = false; me.since = 0)
+}
+
+/* Code: LogRepair::IsUncommitted, Raft::DiscardUncommitted */
+inline Discard() {
+  DAMAGE && me.leads && HAS(me.log & ~my_term.committed, e) ->
+  SET_OF(nodes, i != n && HAS(my_term.absent[i], e));
+  SET_OF(sound, !node[i].recovering);
+  TRY(!IS_MAJORITY(~nodes, OLD) ->
+      GOAL(discards_during_recovery, sound != ALL);
+      for (t : 0 .. TERMS - 1) { CHECK(discard_safe, t > me.term || !HAS(terms[t].committed, e)) };
+      me.leads = false; me.log = me.log & (BIT(e) - 1))
+}
+
+/* Code: Raft::OnAppendReply, ReplyWithoutEntry */
+inline Reply() {
+  EACH_NODE(i) {
+    t = node[i].term;
+    TRY(IS_UP(i) ->
+        terms[t].acked[i] = terms[t].acked[i] | (node[i].log & OF_TERM(t));
+        TRY(!node[i].recovering || BUG == RECOVERING_ACK_COUNTS ->
+            terms[t].acked_clean[i] = terms[t].acked_clean[i] | (node[i].log & OF_TERM(t)));
+        TRY(DAMAGE && (!node[i].recovering || BUG == RECOVERING_LACK_COUNTS) ->
+            terms[t].absent[i] = terms[t].absent[i] | (255 & ~node[i].log)))
+  }
+}
+
+/* Code: Raft::CheckReadRound */
+inline CheckLeader(l) {
+  SET_OF(nodes, node[i].term == node[l].term);
+  clean = nodes & (BUG == RECOVERING_HEARTBEAT_COUNTS -> ALL : sound);
+  found = (terms[node[l].term].committed != 0 && IS_QUORUM(nodes, clean, node[l].log));
+  for (t : 0 .. TERMS - 1) {
+    CHECK(leader_complete, t > node[l].term || SUBSET(terms[t].committed, node[l].log));
+    CHECK(reads_fresh, !found || SUBSET(terms[t].committed, node[l].log))
+  }
+}
+
+inline EndStep() {
+  Reply();
+  SET_OF(sound, !node[i].recovering);
+  EACH_NODE(j) { TRY(node[j].leads -> CheckLeader(j)) };
+  found = false;
+  EACH_NODE(j) {
+    SET_OF(nodes, node[i].log <= node[j].log);
+    found = found || HAS(OLD | NEW, j) && ELECTS(nodes, nodes & sound, j)
+  };
+  CHECK(can_elect, found);
+  /* Replies to a former leader and acknowledgements of committed entries have no effect, and forgetting them saves states. */
+  for (t : 0 .. TERMS - 1) {
+    SET_OF(nodes, node[i].leads && node[i].term == t);
+    entries = (nodes != 0 -> 255 & ~terms[t].committed : 0);
+    EACH_NODE(i) {
+      terms[t].acked[i] = terms[t].acked[i] & entries;
+      terms[t].acked_clean[i] = terms[t].acked_clean[i] & entries;
+      terms[t].absent[i] = terms[t].absent[i] & entries
+    }
+  }
+}
+
+/* All steps share one EndStep, which keeps the verifier quick to compile. */
+#define STEP(step) d_step { step; printf(#step); printf(" node %d, argument %d\n", n, e) }
+
+active proctype cluster() {
+  byte n, e;  /* the step's node, and its entry or other node */
+  d_step {
+    me.leads = true; me.vote = BIT(0); AppendOwn(0);
+    TRY(SETTLED -> EACH_NODE(i) { node[i].log = me.log }; my_term.committed = me.log);
+    Reply(); skip
+  }
+  do
+  :: atomic {
+       select(n : 0 .. NODES - 1);
+       if
+       :: IS_UP(n) ->
+          if
+          :: STEP(Campaign()) :: STEP(Elect()) :: STEP(EndRecovery())
+          :: select(e : 0 .. LAST_ARGUMENT);
+             if
+             :: STEP(Restore()) :: STEP(Vote()) :: STEP(LearnTerm())
+             :: STEP(Propose()) :: STEP(Append()) :: STEP(Commit()) :: STEP(Discard())
+             :: else -> goto done
+             fi
+          fi;
+          d_step { EndStep(); skip }
+       :: else
+       fi;
+done:  n = 0; e = 0
+     }
+  od
+}
