@@ -26,7 +26,8 @@ std::string RecordText(const LogRecord& record) {
           [](const BootRecord& r) { return absl::StrCat("boot ", r.boot.value()); },
           [](const SetHardState& r) {
             return absl::StrCat(Show(r.group), " term=", r.state.term.value(),
-                                " vote=", r.state.vote.value());
+                                " vote=", r.state.vote.value(),
+                                r.state.is_recovering ? " recovering" : "");
           },
           [](const TruncateSuffix& r) {
             return absl::StrCat(Show(r.group), " truncate from=", r.from.value());
@@ -56,6 +57,7 @@ std::string RecordText(const LogRecord& record) {
           [](const DropGroup& r) { return absl::StrCat(Show(r.group), " drop-group"); },
           [](const SetTimeFloor& r) { return absl::StrCat("time floor ", r.time_ms); },
           [](const MarkRemoved&) { return std::string("removed"); },
+          [](const SetPastBoots& r) { return absl::StrCat("past boots ", r.boots.size()); },
           [](const RepairEntries& r) {
             return absl::StrCat(Show(r.group), " repair ", r.first.value(), "+", r.entries.size());
           },
@@ -242,6 +244,7 @@ const char* NameOf(const Input& input) {
   return std::visit(Match{
                         [](const LinkUp&) { return "LinkUp"; },
                         [](const LinkDown&) { return "LinkDown"; },
+                        [](const OldDisk&) { return "OldDisk"; },
                         [](const FrameReceived&) { return "FrameReceived"; },
                         [](const Wakeup&) { return "Wakeup"; },
                         [](const Persisted&) { return "Persisted"; },

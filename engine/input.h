@@ -12,6 +12,7 @@
 #include "engine/eventual/collect.h"
 #include "engine/eventual/options.h"
 #include "engine/late/state.h"
+#include "engine/peer/watermark.h"
 #include "engine/raft/message.h"
 #include "engine/rebuild_step.h"
 
@@ -29,6 +30,12 @@ struct LinkDown {
   NodeId peer;
   LinkSession session;
   friend bool operator==(const LinkDown&, const LinkDown&) = default;
+};
+// `peer` has heard a watermark that this node's disk has never reached. Their link waits for `Replica::has_recorded_old_disk`.
+struct OldDisk {
+  NodeId peer;
+  Watermark heard;
+  friend bool operator==(const OldDisk&, const OldDisk&) = default;
 };
 // What one peer sent in one frame. A frame of a session that is over is dropped.
 struct FrameReceived {
@@ -282,7 +289,7 @@ using Input =
                  LogRead, OriginRead, Applied, Answered, Prepared, WasteFound, Merged,
                  SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed, GenerationSwitched,
                  ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog, LogDamaged,
-                 StateDamaged, RebuildStepDone>;
+                 StateDamaged, RebuildStepDone, OldDisk>;
 
 const char* NameOf(const Input& input);
 

@@ -11,6 +11,7 @@
 
 #include "engine/eventual/origin_log.h"
 #include "engine/late/state.h"
+#include "engine/peer/watermark.h"
 #include "engine/raft/types.h"
 
 namespace quorate {
@@ -125,11 +126,17 @@ struct AdoptOrigin {
   OriginPlace place;
   friend bool operator==(const AdoptOrigin&, const AdoptOrigin&) = default;
 };
+// Replaces the final watermarks of the earlier boots. From then on the store records this boot's count with every write.
+// Needs cluster version 7.
+struct SetPastBoots {
+  std::vector<Watermark> boots;  // ascending
+  friend bool operator==(const SetPastBoots&, const SetPastBoots&) = default;
+};
 
 using LogRecord =
     std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
                  AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra, SetTimeFloor,
-                 MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin>;
+                 MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin, SetPastBoots>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -217,6 +224,8 @@ struct Recovered {
   std::vector<RecoveredSizes> sizes = {};  // of the logs that have entries
   bool is_removed = false;                 // a MarkRemoved was written
   bool has_unreadable_entries = false;
+  // Of the last SetPastBoots, and then the watermark of the last boot. Empty: the store does not count writes.
+  std::vector<Watermark> past_boots = {};
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

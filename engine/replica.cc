@@ -34,6 +34,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       heartbeats_(identity_.node),
       time_(recovered, options),
       removal_(recovered),
+      boots_(recovered),
       has_seen_log_damage_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
@@ -116,7 +117,9 @@ StepContext Replica::StepAt(Now now) {
           .disk = disk_.notice(),
           .is_version_stale = system.is_restored() || system.applied() < system.commit(),
           .sync_wait = disk_.sync_wait(),
-          .last_sync = disk_.last_sync()};
+          .last_sync = disk_.last_sync(),
+          .is_catalogue_replaying = system_.replays(),
+          .is_recovering = system.is_recovering()};
 }
 
 ReplicaContext Replica::ContextOf(StepContext& step) {
@@ -151,6 +154,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
   const Match handlers{
       [&](const LinkUp& in) { OnLinkUp(context, in); },
       [&](const LinkDown& in) { OnLinkDown(context, in); },
+      [&](const OldDisk& in) { boots_.OnOldDisk(context, in); },
       [&](const FrameReceived& in) { OnFrame(context, in); },
       [&](const Wakeup&) { OnWakeup(context); },
       [&](const Persisted& in) { OnPersisted(context, in); },
@@ -550,6 +554,7 @@ void Replica::Settle(ReplicaContext& context) {
   Heartbeater::SendReplies(context.step);
   expiry_.OnEffects(out_.effects());
   fallback_.Finish(context);
+  boots_.Store(context);
   if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
   if (cluster_version() >= kClusterVersion2) digests_.Enable();
   digests_.Finish(context.step);
@@ -578,6 +583,12 @@ void Replica::DispatchEvents(ReplicaContext& context) {
     const bool ok = system_.Install(*std::exchange(events.catalogue_installed, std::nullopt));
     INVARIANT(ok);  // it was validated before the snapshot was accepted
     FollowCatalogue(context, groups_.at(kSystemGroup).log().start().entry.index);
+    // Old disks may have made the cluster forget a namespace, and it would give that ID to another one.
+    std::vector<GroupId> forgotten;
+    for (const auto& [id, raft] : groups_.all()) {
+      if (id != kSystemGroup && !catalogue().namespaces().contains(id)) forgotten.push_back(id);
+    }
+    for (const GroupId group : forgotten) RemoveGroup(context, group);
   }
   for (const auto& entries : std::exchange(events.catalogue_entries, {}))
     ApplyCatalogue(context, entries);

@@ -24,6 +24,7 @@
 #include "engine/repair/log_repair.h"
 #include "engine/repair/repair_server.h"
 #include "engine/repair/state_rebuild.h"
+#include "engine/replica/boot_history.h"
 #include "engine/replica/catalogue_applier.h"
 #include "engine/replica/context.h"
 #include "engine/replica/digest_exchange.h"
@@ -95,6 +96,13 @@ class Replica {
   ClusterId cluster_id() const;
   // Whether links may come up: the boot is durable, and the catalogue is replayed far enough to know the cluster's ID.
   bool MayLink() const;
+  // The count for this node's watermark (engine/peer/watermark.h). 0: it has none yet.
+  PersistSeq synced_writes() const { return boots_.SyncedWrites(durable_write()); }
+  // Whether the answer to an `OldDisk` is durable, so that the links may come up.
+  bool has_recorded_old_disk() const {
+    return boots_.finding() && boots_.finding()->write <= durable_write();
+  }
+  const BootHistory& boot_history() const { return boots_; }
   // The wanted members that this node does not hear, or whose disk is stalled.
   NodeSet UnavailableMembers(MonoTime now) const;
   // The highest version that the node has agreed to over its current link.
@@ -201,6 +209,7 @@ class Replica {
   DiskMonitor disk_;
   LinkMonitor links_;
   Removal removal_;
+  BootHistory boots_;
   LogRepair log_repair_;
   ForkRepair fork_repair_;
   RepairServer repair_server_;

@@ -15,27 +15,28 @@ Lives ReadLives(const std::string& data) {
   std::uint32_t incarnation = 0;
   for (std::uint64_t boot = 0, after = 0; text >> node >> incarnation >> boot >> after;)
     lives[NodeId(node)] = {Incarnation(incarnation), BootNumber(boot), BootNumber(after)};
+  text.clear();
+  std::string word;
+  for (std::uint64_t boot = 0, writes = 0; text >> word >> node >> boot >> writes;) {
+    const auto life = lives.find(NodeId(node));
+    if (life != lives.end()) life->second.heard = {BootNumber(boot), PersistSeq(writes)};
+  }
   return lives;
 }
 
-namespace {
-
-void UpdateLivesFile(const std::string& data, NodeId peer, const Life& life) {
-  Lives lives = ReadLives(data);
-  if (std::exchange(lives[peer], life) == life) return;
+void StoreLives(BackgroundWorker& worker, const std::string& data, const Lives& lives) {
   std::string text;
   for (const auto& [node, one] : lives) {
     absl::StrAppend(&text, node.value(), " ", one.incarnation.value(), " ", one.boot.value(), " ",
                     one.after.value(), "\n");
   }
-  WriteOwnFile(data + "/lives", text, Synced::kNo);
-}
-
-}  // namespace
-
-void NoteLife(BackgroundWorker& worker, const std::string& data, NodeId peer, const Life& life) {
-  worker.Post(absl::StrCat("lives of ", peer.value()), [data, peer, life] {
-    UpdateLivesFile(data, peer, life);
+  for (const auto& [node, one] : lives) {
+    if (one.heard == Watermark{one.boot, {}}) continue;
+    absl::StrAppend(&text, "heard ", node.value(), " ", one.heard.boot.value(), " ",
+                    one.heard.writes.value(), "\n");
+  }
+  worker.Post("lives", [data, text = std::move(text)] {
+    WriteOwnFile(data + "/lives", text, Synced::kYes);
     return BackgroundWorker::Completion();
   });
 }

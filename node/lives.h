@@ -1,8 +1,9 @@
 // node/lives.h — the latest life of each member that this node was linked with, kept over its own restarts.
 //
-// Model: a disk that was wiped or put back is found out by whoever knows a life that it has forgotten (net/peer/link.h). This guards
-//   against an operator's mistake, and no promise rests on it: DATA/lives is not synced, and one that is damaged says nothing.
-// Stored: a line a member, `node incarnation boot boot-before`. Errors: none. Threads: one.
+// Model: a disk that was wiped or put back is found out by whoever knows a life that it has forgotten (net/peer/link.h).
+//   No reply waits for DATA/lives, and one that is damaged says nothing.
+// Stored: a line a member, `node incarnation boot boot-before`. From cluster version 7, lines `heard node boot writes` follow.
+// Errors: none. Threads: one.
 #pragma once
 #include <string>
 
@@ -13,6 +14,6 @@ namespace quorate {
 
 Lives ReadLives(const std::string& data);
 // The file is updated later, by `worker`.
-void NoteLife(BackgroundWorker& worker, const std::string& data, NodeId peer, const Life& life);
+void StoreLives(BackgroundWorker& worker, const std::string& data, const Lives& lives);
 
 }  // namespace quorate

@@ -58,6 +58,7 @@ PeerSettings PeersOf(const MemberPlaces& members, const Settings& settings, cons
   peers.boot = boot;
   peers.link.last_boot = recovered.last_boot;
   peers.link.met = ReadLives(settings.data);
+  peers.link.past_boots = recovered.past_boots;
   peers.members = members;
   peers.also = settings.members;
   peers.tls = trust.peers;
@@ -323,6 +324,7 @@ void Node::Turn() {
 
 void Node::Feed(const Input& input) {
   host_.Handle(now_, input);
+  peers_.SetDisk(host_.replica().synced_writes(), host_.replica().has_recorded_old_disk());
   const std::vector<GroupId>& touched = host_.replica().touched();
   if (std::find(touched.begin(), touched.end(), kSystemGroup) != touched.end()) FollowMembers();
 }
@@ -485,6 +487,8 @@ void Node::LookAtStateStore() {
 void Node::UpdateLinks() {
   const Replica& replica = host_.replica();
   peers_.SetCluster(replica.cluster_version(), replica.cluster_id());
+  if (const std::optional<Lives> lives = peers_.TakeLives())
+    StoreLives(file_worker_, settings_.data, *lives);
   if (is_known_ || !replica.MayLink()) return;
   is_known_ = true;
   supervisor_.Ready(now_.mono);
@@ -496,14 +500,18 @@ void Node::TakeFromPeers() {
     std::visit(
         Match{[this](const LinkUp& up) {
                 journal_.Say("peer.up", {{"peer", up.peer.value()}, {"boot", up.boot.value()}});
-                const Link* const link = peers_.links().link(up.peer);
-                if (link != nullptr && link->up())
-                  NoteLife(file_worker_, settings_.data, up.peer, link->peer_life());
                 Feed(up);
               },
               [this](const LinkDown& down) {
                 journal_.Say("peer.down", {{"peer", down.peer.value()}});
                 Feed(down);
+              },
+              [this](const OldDisk& old) {
+                if (!host_.replica().boot_history().finding())
+                  journal_.Say("node.old_disk", {{"peer", old.peer.value()},
+                                                 {"boot", old.heard.boot.value()},
+                                                 {"writes", old.heard.writes.value()}});
+                Feed(old);
               },
               [this](FrameReceived& frame) { OnFrame(std::move(frame)); },
               [](const SayHello&) { UNREACHABLE("hellos go out by themselves"); },

@@ -62,8 +62,13 @@ class Peers final : public WirePort, private Waiter {
     links_.SetCluster(version, id);
   }
 
+  void SetDisk(PersistSeq synced, bool has_recorded_old_disk) {
+    links_.SetDisk(synced, has_recorded_old_disk);
+  }
+  std::optional<Lives> TakeLives() { return links_.TakeLives(now_.mono); }
+
   void Send(Outgoing frame) override;
-  // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived.
+  // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived, OldDisk.
   LinkOutputs TakeOutputs();
   // Sends what has come together in this turn.
   void Flush();

@@ -77,6 +77,7 @@ std::optional<LogKey> ParseLogKey(std::string_view key) {
     case LogTag::kGroups:
     case LogTag::kTimeFloor:
     case LogTag::kRemoved:
+    case LogTag::kPastBoots:
       known = true;
       break;
     case LogTag::kHardState:

@@ -9,6 +9,7 @@
 //           03              list of groups                  11 group generation table key   row of Table::kChanges
 //           04              time floor (format 3)
 //           05              removed from the cluster (format 4)
+//           06              watermarks of earlier boots (format 7); row 02 then also has the last boot's count
 //           10 group        hard state
 //           11 group        start
 //           12 group        tail
@@ -38,6 +39,8 @@ inline constexpr std::uint8_t kVersion4LogFormat = 4;
 inline constexpr std::uint8_t kVersion5LogFormat = 5;
 // Likewise from cluster version 6, for release 0.4.0.
 inline constexpr std::uint8_t kVersion6LogFormat = 6;
+// From cluster version 7: counts of writes, and the recovery flag of the hard state.
+inline constexpr std::uint8_t kVersion7LogFormat = 7;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,
@@ -45,6 +48,7 @@ enum class LogTag : std::uint8_t {  // stored: do not renumber
   kGroups = 0x03,
   kTimeFloor = 0x04,
   kRemoved = 0x05,
+  kPastBoots = 0x06,
   kHardState = 0x10,
   kStart = 0x11,
   kTail = 0x12,

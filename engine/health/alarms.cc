@@ -249,6 +249,28 @@ AlarmCases FindFutureTimestamps(const Observed& seen) {
   return cases;
 }
 
+// A recovery usually takes a moment, so the alarm stays on for long enough to be scraped.
+AlarmCases FindOldDisk(const Observed& seen) {
+  constexpr Duration kLeastTime = Seconds(10);
+  const auto recovering = std::ranges::count_if(seen.replica.groups(), [](const auto& one) {
+    const Raft& raft = one.second;
+    return raft.is_recovering() && raft.configuration().IsMember(raft.self());
+  });
+  if (recovering > 0)
+    return {{.detail = absl::StrCat("this node completes no majority yet in ", recovering, " of ",
+                                    seen.replica.groups().size(), " Raft groups"),
+             .effects = kWeakensQuorum}};
+  const auto& finding = seen.replica.boot_history().finding();
+  return OnNode(finding && seen.now.mono - finding->at < kLeastTime, "the recovery has ended");
+}
+
+AlarmCases FindDoubtedWrites(const Observed& seen) {
+  constexpr Duration kTime = Seconds(3600);
+  return InGroups(seen, [&](const Raft& raft) {
+    return raft.writes_doubted_at() && seen.now.mono - *raft.writes_doubted_at() < kTime;
+  });
+}
+
 // ---- the table -------------------------------------------------------------------------------------------------
 
 struct AlarmRow {
@@ -383,6 +405,13 @@ constexpr AlarmRow kAlarmRows[] = {
     {"future_timestamps", kStallsNode, FindFutureTimestamps,
      "correct the clock; then wait, or switch the namespace to strong and back with quorate ns "
      "mode"},
+
+    {"old_disk", kOnlyWarns, FindOldDisk,
+     "this node runs on an old copy of its disk; start the members that are down, and stop none"},
+
+    {"writes_may_be_missing", kOnlyWarns, FindDoubtedWrites,
+     "old copies of disks may have undone acknowledged writes; check the data and the holders of "
+     "locks"},
 };
 
 }  // namespace

@@ -7,14 +7,9 @@
 namespace quorate {
 namespace {
 
-NodeId DecodeNode(Decoder& in) {
-  const std::uint64_t node = in.Varint();
-  if (node > std::numeric_limits<NodeId::rep>::max()) {
-    in.Fail();
-    return NodeId{};
-  }
-  return NodeId(static_cast<NodeId::rep>(node));
-}
+// The bit above the vote's node ID. Stored: do not renumber.
+constexpr std::uint64_t kHardStateRecovering =
+    std::uint64_t{std::numeric_limits<NodeId::rep>::max()} + 1;
 
 bool IsKind(std::uint8_t kind) {
   switch (static_cast<EntryKind>(kind)) {
@@ -73,13 +68,15 @@ Entry DecodeEntry(Decoder& in) {
 
 void EncodeHardState(const HardState& state, Encoder& out) {
   out.Varint(state.term.value());
-  out.Varint(state.vote.value());
+  out.Varint(state.vote.value() | (state.is_recovering ? kHardStateRecovering : 0));
 }
 
 HardState DecodeHardState(Decoder& in) {
   const Term term(in.Varint());
-  const NodeId vote = DecodeNode(in);
-  return in.ok() ? HardState{term, vote} : HardState{};
+  const std::uint64_t vote = in.Varint();
+  if (vote >= 2 * kHardStateRecovering) in.Fail();
+  if (!in.ok()) return {};
+  return {term, NodeId(static_cast<NodeId::rep>(vote)), vote >= kHardStateRecovering};
 }
 
 void EncodeConfiguration(const Configuration& configuration, Encoder& out) {

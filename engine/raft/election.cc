@@ -94,6 +94,7 @@ void Raft::OnVoteReply(StepContext& context, NodeId from, const VoteReply& reply
   }
   if (!Contains(candidacy->granted, from)) {
     Insert(reply.granted ? candidacy->granted : candidacy->refused, from);
+    if (reply.is_recovering) Insert(candidacy->recovering, from);
   }
   CountVotes(context);
 }
@@ -113,10 +114,13 @@ void Raft::AskForVotes(StepContext& context, VoteKind kind, Term proposed) {
 
 void Raft::CountVotes(StepContext& context) {
   const Candidacy& candidacy = std::get<Candidacy>(role_);
-  const VoteResult result = Tally(configuration(), [&](NodeId voter) {
+  const auto ballot = [&](NodeId voter) {
     if (Contains(candidacy.granted, voter)) return Ballot::kYes;
     return Contains(candidacy.refused, voter) ? Ballot::kNo : Ballot::kMissing;
-  });
+  };
+  // A recovering candidate needs all voters, because it may have led this term before.
+  const NodeSet distrusted = is_recovering() ? configuration().Members() : candidacy.recovering;
+  const VoteResult result = Tally(configuration(), ballot, distrusted);
   switch (result) {
     case VoteResult::kPending:
       return;
@@ -188,7 +192,7 @@ void Raft::NoteElection(StepContext& context, VoteKind kind, NodeId candidate) {
 
 void Raft::OnTimeoutNow(StepContext& context, NodeId from) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
-  if (needs_state_) return context.out.Drop(DropReason::kNotPromotable);
+  if (needs_state_ || is_recovering()) return context.out.Drop(DropReason::kNotPromotable);
   if (!Promotable() || context.disk_stalled) return context.out.Drop(DropReason::kNotPromotable);
   HeardFromLeader(context, from);
   BecomeCandidate(context, VoteKind::kTransferVote);
@@ -249,6 +253,7 @@ bool Raft::StartTransfer(StepContext& context, NodeId target) {
   const Progress* peer = progress(target);
   if (peer == nullptr || !CouldTakeOver(context, *peer) || !IsInContact(context, *peer))
     return false;
+  if (Contains(leader->recovering, target)) return false;
   leader->transfer = {.target = target,
                       .give_up_at = context.now.mono + context.options.election_timeout_max};
   return true;
@@ -272,7 +277,7 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
     if (!Contains(configuration().incoming, peer.node)) continue;
     // It has answered in this leadership, is there, and has space itself as far as known.
     if (peer.match == Index() || !IsInContact(context, peer) || peer.paused_until) continue;
-    if (!CouldTakeOver(context, peer)) continue;
+    if (!CouldTakeOver(context, peer) || Contains(leader.recovering, peer.node)) continue;
     if (peer.node == leader.failed_target && context.now.mono < leader.failed_until) continue;
     const auto rank = [&](const Progress& one) {
       return std::tuple(!one.lacks_space, -static_cast<int>(context.peers.DiskOf(one.node)),

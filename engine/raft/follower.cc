@@ -33,6 +33,7 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
          after);
   };
 
+  if (ContradictsCommitted(request)) return OnCommittedEntriesLost(context);
   // What is committed here is the leader's too; only what lies behind it is looked at.
   if (last_sent <= commit_) return accept();
   Index first = Next(request.prev.index);
@@ -41,7 +42,6 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
     entries = entries.subspan((commit_ - request.prev.index).value());
     first = Next(commit_);
   } else if (!log_.Holds(request.prev)) {
-    if (request.prev.index == commit_) return context.out.Drop(DropReason::kMalformed);
     const EntryId hint =
         log_.Agreement(request.prev.index > log_.last().index
                            ? EntryId{log_.last().index, request.prev.term}
@@ -146,13 +146,15 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
     if (item.term > hard_.term) BecomeFollower(context, item.term, from);
     HeardFromLeader(context, from);
     if (log_.Holds(item.commit)) AdvanceCommit(context, item.commit.index);
+    if (item.ends_recovery) EndRecoveryAt(context, item.commit.index);
     // Again and again: what was sent may be lost, and who sent it gone.
     const bool comes =
         incoming_ && (incoming_->phase > InstallPhase::kWaiting ||
                       (incoming_->phase == InstallPhase::kWaiting && incoming_->from == from));
     if (needs_state_ && !comes) Answer(context, from, {}, SnapshotVerdict::kNeeds);
     quorum_lacks_space_ = item.lacks_space;
-    rests = log_.last() == item.commit && !needs_state_ && !incoming_ && !lacks_space;
+    rests = log_.last() == item.commit && !needs_state_ && !incoming_ && !lacks_space &&
+            !is_recovering();
     asleep_ = item.sleeps && rests;
     if (asleep_) election_deadline_ = kNever;
   }
@@ -163,7 +165,8 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
                                                            .counter = item.counter,
                                                            .follows = !stale,
                                                            .rests = rests,
-                                                           .lacks_space = lacks_space}});
+                                                           .lacks_space = lacks_space,
+                                                           .is_recovering = is_recovering()}});
 }
 
 void Raft::SetCommit(Index to) {

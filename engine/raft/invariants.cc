@@ -24,6 +24,7 @@ void Raft::CheckInvariants() const {
   if (leader == nullptr) return;
   INVARIANT(hard_.vote == self_);
   INVARIANT(leader_ == self_);
+  INVARIANT(!is_recovering() || Contains(leader->recovering, self_));
   INVARIANT(!incoming_);
   INVARIANT(leader->barrier <= log_.last().index);
   for (const Progress& peer : leader->peers) {
@@ -57,6 +58,7 @@ Digest Raft::StateDigest() const {
   Fold(digest, static_cast<std::uint64_t>(election_deadline_.ns));
   Fold(digest, incoming_ ? incoming_->next_chunk + 1 : 0);
   Fold(digest, asleep_ ? 1 : 0);
+  if (is_recovering()) Fold(digest, 1);
   if (const Leader* leader = leadership(); leader != nullptr) {
     Fold(digest, leader->last_counter.value());
     Fold(digest, leader->proposals.size());
@@ -80,6 +82,7 @@ std::string Raft::Render() const {
       log_.last().index.value(), "@", log_.last().term.value(),
       "] durable=", log_.durable().value(), " commit=", commit_.value(),
       " applied=", applied_.index.value(), " ", quorate::Render(configuration()));
+  if (is_recovering()) absl::StrAppend(&out, " recovering");
   if (incoming_)
     absl::StrAppend(&out, " incoming=", incoming_->name.entry.index.value(), "/",
                     incoming_->next_chunk);
@@ -88,7 +91,8 @@ std::string Raft::Render() const {
   for (const Progress& peer : leader->peers) {
     absl::StrAppend(&out, " n", peer.node.value(), ":", NameOf(peer.state), " ", peer.match.value(),
                     "/", peer.next.value(), " inflight=", peer.in_flight.size(),
-                    peer.probe_sent && peer.state == ProgressState::kProbe ? " paused" : "");
+                    peer.probe_sent && peer.state == ProgressState::kProbe ? " paused" : "",
+                    Contains(leader->recovering, peer.node) ? " recovering" : "");
   }
   return out;
 }

@@ -54,11 +54,12 @@ void Raft::NoteShorterLog() {
 }
 
 bool Raft::InContactWithQuorum(const StepContext& context, const Configuration& of) const {
-  return IsQuorum(of, [&](NodeId voter) {
+  const auto is_in_contact = [&](NodeId voter) {
     if (voter == self_) return true;
     const Progress* peer = progress(voter);
     return peer != nullptr && IsInContact(context, *peer);
-  });
+  };
+  return IsQuorum(of, is_in_contact, leadership()->recovering);
 }
 
 // Whether a majority of `voters` is known to acknowledge entries. A new leader assumes contact with every peer, so only a
@@ -78,7 +79,9 @@ bool Raft::CanRelyOn(const StepContext& context, const NodeSet& voters) const {
            context.peers.DiskOf(voter) != DiskCondition::kStalled;
   };
   const Configuration next = ConfigurationOf(voters);
-  return IsQuorum(next, works) || (IsQuorum(next, replies) && !IsQuorum(configuration(), works));
+  const NodeSet& recovering = leadership()->recovering;
+  return IsQuorum(next, works, recovering) ||
+         (IsQuorum(next, replies, recovering) && !IsQuorum(configuration(), works));
 }
 
 // Of the system group at a node that was asked in and has no catalogue yet: not even the beginning is there, so that no entry

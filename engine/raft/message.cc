@@ -107,6 +107,9 @@ std::string Show(const EraMessage& message) {
 }
 
 std::string TermOf(Term term) { return absl::StrCat(" t", term.value()); }
+std::string TermOfReply(const auto& reply) {
+  return TermOf(reply.term) + (reply.is_recovering ? " recovering" : "");
+}
 
 std::string Fields(const Message& message) {
   return std::visit(
@@ -117,7 +120,7 @@ std::string Fields(const Message& message) {
           },
           [](const VoteReply& m) {
             return absl::StrCat(
-                TermOf(m.term), " ", NameOf(m.kind), " for=", m.proposed.value(),
+                TermOfReply(m), " ", NameOf(m.kind), " for=", m.proposed.value(),
                 " campaign=", m.campaign.value(),
                 m.granted ? " granted" : " refused:", m.granted ? "" : NameOf(m.reason));
           },
@@ -132,7 +135,7 @@ std::string Fields(const Message& message) {
             return out;
           },
           [](const AppendReply& m) {
-            std::string out = absl::StrCat(TermOf(m.term), " ", NameOf(m.verdict));
+            std::string out = absl::StrCat(TermOfReply(m), " ", NameOf(m.verdict));
             if (m.verdict == AppendVerdict::kAccepted) {
               absl::StrAppend(&out, " match=", m.match.value());
             }
@@ -149,6 +152,7 @@ std::string Fields(const Message& message) {
             for (const HeartbeatItem& item : m.items) {
               absl::StrAppend(&out, " [", Show(item.group), TermOf(item.term),
                               " read=", item.counter.value(), " commit=", Show(item.commit),
+                              item.ends_recovery ? " ends-recovery" : "",
                               item.sleeps ? " sleeps]" : "]");
             }
             if (m.asleep != 0) absl::StrAppend(&out, " asleep=", absl::Hex(m.asleep));
@@ -157,7 +161,7 @@ std::string Fields(const Message& message) {
           [](const HeartbeatReply& m) {
             std::string out;
             for (const HeartbeatReplyItem& item : m.items) {
-              absl::StrAppend(&out, " [", Show(item.group), TermOf(item.term),
+              absl::StrAppend(&out, " [", Show(item.group), TermOfReply(item),
                               " read=", item.counter.value(), item.follows ? " follows" : " not",
                               item.rests ? " rests]" : "]");
             }

@@ -4,6 +4,7 @@
 //   term in the group; what replicas of an eventual era say has none, nor have inspections. Sender, boot and link session travel in
 //   the frame around a message and are judged before the engine sees it; the group stands in `PeerMessage`.
 // Invariants: a reply repeats what identifies its request (campaign, prev index, read id, snapshot name).
+//   A reply that can count towards a quorum has `is_recovering` from its sender's hard state.
 // Source: Raft dissertation figures 3.1, 3.9, 5.3, 6.4; pre-vote 9.6; transfer 3.10.
 #pragma once
 #include <variant>
@@ -38,6 +39,7 @@ struct VoteReply {
   Campaign campaign;
   bool granted = false;
   DropReason reason = DropReason::kCount_;  // why not; kCount_ when granted
+  bool is_recovering = false;
   friend bool operator==(const VoteReply&, const VoteReply&) = default;
 };
 
@@ -62,6 +64,7 @@ struct AppendReply {
   Index match;   // kAccepted: prev.index + number of entries of that message, never more
   Index prev;    // kMismatch: the request's prev.index, repeated
   EntryId hint;  // kMismatch: an upper bound of where the logs can agree, and the term found there
+  bool is_recovering = false;
   friend bool operator==(const AppendReply&, const AppendReply&) = default;
 };
 
@@ -81,6 +84,8 @@ struct HeartbeatItem {
   bool sleeps = false;  // there will be no more of them until something happens in the group
   bool lacks_space =
       false;  // no quorum has disk space, so writes are refused; from cluster version 3
+  bool ends_recovery =
+      false;  // `commit` covers an entry that was appended for the receiver's recovery
   friend bool operator==(const HeartbeatItem&, const HeartbeatItem&) = default;
 };
 // One message a peer for all the groups that the sender leads; judged and answered per group.
@@ -99,6 +104,7 @@ struct HeartbeatReplyItem {
   bool follows = false;
   bool rests = false;        // and nothing of the group is under way there: it may sleep
   bool lacks_space = false;  // on the replier's disk; from cluster version 3
+  bool is_recovering = false;
   friend bool operator==(const HeartbeatReplyItem&, const HeartbeatReplyItem&) = default;
 };
 struct HeartbeatReply {
@@ -137,6 +143,7 @@ struct SnapshotReply {
   SnapshotVerdict verdict;
   std::uint64_t next = 0;
   Index match;
+  bool is_recovering = false;
   friend bool operator==(const SnapshotReply&, const SnapshotReply&) = default;
 };
 

@@ -158,11 +158,13 @@ struct StepContext {
   const ClusterClock& clock;
   const Expiries& expiries;
   ClusterVersion version = kClusterVersion1;
-  std::size_t snapshots_open = 0;  // groups of which this node is sending a snapshot
-  DiskNotice disk = {};            // this node's
-  bool is_version_stale = false;   // `version` may be lower than the cluster's
-  Duration sync_wait = {};         // for how long the log's current sync has been pending
-  Duration last_sync = {};         // how long the one before it took
+  std::size_t snapshots_open = 0;       // groups of which this node is sending a snapshot
+  DiskNotice disk = {};                 // this node's
+  bool is_version_stale = false;        // `version` may be lower than the cluster's
+  Duration sync_wait = {};              // for how long the log's current sync has been pending
+  Duration last_sync = {};              // how long the one before it took
+  bool is_catalogue_replaying = false;  // so this node may lack groups that the catalogue lists
+  bool is_recovering = false;           // the system group was, when the step began
 };
 
 }  // namespace quorate

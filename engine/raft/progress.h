@@ -62,6 +62,7 @@ struct Progress {
   bool lacks_space = false;  // as of its last heartbeat reply
   Index log_start;  // of the leader when this began: until it replies, it may lack all after that
   std::optional<CatchUpHold> catch_up;
+  Index recovery_entry;  // appended after it reported a recovery over the current link; 0: none
 
   // What is in flight counts as lost.
   void ResendChunks() {

@@ -40,23 +40,63 @@ VoteResult MajorityVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)>
   return yes + missing >= needed ? VoteResult::kPending : VoteResult::kLost;
 }
 
-Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached) {
-  const Index incoming = MajorityIndex(configuration.incoming, reached);
-  if (!configuration.joint()) return incoming;
-  return std::min(incoming, MajorityIndex(configuration.outgoing, reached));
+namespace {
+
+Index QuorumIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached,
+                  const NodeSet& recovering) {
+  if (recovering.empty()) return MajorityIndex(voters, reached);
+  Index by_all(std::numeric_limits<std::uint64_t>::max());
+  for (const NodeId voter : voters) by_all = std::min(by_all, reached(voter));
+  const auto trusted = [&](NodeId voter) {
+    return Contains(recovering, voter) ? Index() : reached(voter);
+  };
+  return std::max(by_all, MajorityIndex(voters, trusted));
 }
 
-VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot) {
-  const VoteResult incoming = MajorityVote(configuration.incoming, ballot);
+VoteResult QuorumVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> ballot,
+                      const NodeSet& recovering) {
+  if (recovering.empty()) return MajorityVote(voters, ballot);
+  const auto has_any = [&](Ballot wanted) {
+    return std::ranges::any_of(voters, [&](NodeId voter) { return ballot(voter) == wanted; });
+  };
+  const VoteResult by_majority = MajorityVote(voters, [&](NodeId voter) {
+    return Contains(recovering, voter) ? Ballot::kNo : ballot(voter);
+  });
+  if (by_majority == VoteResult::kWon || has_any(Ballot::kNo)) return by_majority;
+  return has_any(Ballot::kMissing) ? VoteResult::kPending : VoteResult::kWon;
+}
+
+}  // namespace
+
+Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached,
+                     const NodeSet& recovering) {
+  const Index incoming = QuorumIndex(configuration.incoming, reached, recovering);
+  if (!configuration.joint()) return incoming;
+  return std::min(incoming, QuorumIndex(configuration.outgoing, reached, recovering));
+}
+
+VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot,
+                 const NodeSet& recovering) {
+  const VoteResult incoming = QuorumVote(configuration.incoming, ballot, recovering);
   if (!configuration.joint() || incoming == VoteResult::kLost) return incoming;
-  const VoteResult outgoing = MajorityVote(configuration.outgoing, ballot);
+  const VoteResult outgoing = QuorumVote(configuration.outgoing, ballot, recovering);
   if (outgoing == VoteResult::kLost) return outgoing;
   return incoming == VoteResult::kWon ? outgoing : incoming;
 }
 
-bool IsQuorum(const Configuration& configuration, absl::FunctionRef<bool(NodeId)> in) {
-  return Tally(configuration, [&](NodeId node) { return in(node) ? Ballot::kYes : Ballot::kNo; }) ==
-         VoteResult::kWon;
+bool IsQuorum(const Configuration& configuration, absl::FunctionRef<bool(NodeId)> in,
+              const NodeSet& recovering) {
+  const auto ballot = [&](NodeId node) { return in(node) ? Ballot::kYes : Ballot::kNo; };
+  return Tally(configuration, ballot, recovering) == VoteResult::kWon;
+}
+
+bool HasMajorityIn(const Configuration& configuration, const NodeSet& nodes) {
+  const auto is_majority = [&](const NodeSet& voters) {
+    const auto count =
+        std::ranges::count_if(voters, [&](NodeId voter) { return Contains(nodes, voter); });
+    return static_cast<std::size_t>(count) >= MajorityOf(voters.size());
+  };
+  return is_majority(configuration.incoming) || is_majority(configuration.outgoing);
 }
 
 }  // namespace quorate

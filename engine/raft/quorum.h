@@ -2,6 +2,7 @@
 //
 // Model: pure functions over a configuration and what is known of each voter. A joint decision needs both
 //   majorities; learners never count. An empty voter set agrees to everything.
+//   While nodes are recovering from an old disk, a quorum of a voter set is a majority that counts none of them, or all voters.
 // Source: Raft dissertation 4.3; tested against a naive reference and etcd-io/raft's published vectors.
 #pragma once
 #include <cstddef>
@@ -21,10 +22,15 @@ constexpr std::size_t MajorityOf(std::size_t voters) { return voters / 2 + 1; }
 Index MajorityIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached);
 VoteResult MajorityVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> ballot);
 
-// The same over both majorities.
-Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached);
-VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot);
+// The same over the quorums of both voter sets.
+Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached,
+                     const NodeSet& recovering = {});
+VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot,
+                 const NodeSet& recovering = {});
 // Whether the nodes for which `in` says true are a quorum.
-bool IsQuorum(const Configuration& configuration, absl::FunctionRef<bool(NodeId)> in);
+bool IsQuorum(const Configuration& configuration, absl::FunctionRef<bool(NodeId)> in,
+              const NodeSet& recovering = {});
+// Whether `nodes` include a majority of either voter set.
+bool HasMajorityIn(const Configuration& configuration, const NodeSet& nodes);
 
 }  // namespace quorate

@@ -16,6 +16,12 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
   return std::max(group.applied, group.start.entry);
 }
 
+void FlagAsRecovering(Message& message) {
+  if (auto* vote = std::get_if<VoteReply>(&message)) vote->is_recovering = true;
+  if (auto* append = std::get_if<AppendReply>(&message)) append->is_recovering = true;
+  if (auto* snapshot = std::get_if<SnapshotReply>(&message)) snapshot->is_recovering = true;
+}
+
 }  // namespace
 
 void RaftEvents::Clear() {
@@ -62,6 +68,7 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
   REQUIRE(commit_ <= log_.last().index);
   is_restored_ = recovered.is_restored;
   restored_revision_ = recovered.restored_revision;
+  term_at_boot_ = hard_.term;
   is_mode_stale_ = needs_state_;
 }
 
@@ -241,6 +248,7 @@ void Raft::OnLinkUp(StepContext& context, NodeId peer) {
   // What was in flight may be gone with the old link.
   if (progress->state == ProgressState::kReplicate) BecomeProbing(*progress);
   progress->probe_sent = false;
+  progress->recovery_entry = Index();  // it may have been restored again
   // A restarted peer takes heartbeats without an append to mean that it lacks nothing.
   progress->paused_until.reset();
   if (IsSentState(*progress)) progress->ResendChunks();
@@ -289,7 +297,7 @@ void Raft::BecomeFollower(StepContext& context, Term term, NodeId leader) {
   LeaveLeadership(context);
   role_ = Follower{};
   if (term > hard_.term) {
-    hard_ = {.term = term, .vote = NodeId()};
+    hard_ = {.term = term, .vote = NodeId(), .is_recovering = hard_.is_recovering};
     SaveHardState(context);
     // The same node in its next term is another leader: it has forgotten what it was asked.
     if (leader != NodeId() && leader == leader_)
@@ -319,7 +327,7 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   if (incoming_) AbandonIncoming(context);
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());
-  hard_ = {.term = Next(hard_.term), .vote = self_};
+  hard_ = {.term = Next(hard_.term), .vote = self_, .is_recovering = hard_.is_recovering};
   SaveHardState(context);
   last_campaign_ = Next(last_campaign_);
   role_ = Candidacy{.kind = kind,
@@ -331,9 +339,11 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   AskForVotes(context, kind, hard_.term);
 }
 
-// The first leader after a restore restarts the history before anything is read or written.
+// The first leader after a restore, of all disks or of a majority, restarts the history before anything is read or written.
 Entry Raft::Barrier(const StepContext& context) const {
-  if (!is_restored_ || group_ == kSystemGroup ||
+  const bool may_lack_writes =
+      is_restored_ || HasMajorityIn(configuration(), leadership()->recovering);
+  if (!may_lack_writes || group_ == kSystemGroup ||
       context.version < VersionOf(EntryKind::kRestartHistory))
     return {hard_.term, EntryKind::kBarrier, {}};
   if (context.version < kClusterVersion4) return {hard_.term, EntryKind::kRestartHistory, {}};
@@ -348,6 +358,9 @@ void Raft::BecomeLeader(StepContext& context) {
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);
+  leader.recovering = std::get<Candidacy>(role_).recovering;
+  if (is_recovering()) Insert(leader.recovering, self_);
+  if (HasMajorityIn(configuration(), leader.recovering)) DoubtWrites(context);
   if (context.space != Space::kEnough)
     leader.offer_at = context.now.mono + PauseBetweenOffers(context);
   if (!tried_successors_.empty()) {
@@ -421,6 +434,7 @@ void Raft::Send(StepContext& context, NodeId to, Message message, PersistSeq aft
   const LinkSession session = context.peers.SessionOf(to);
   if (session == LinkSession()) return;  // the peer will be spoken to when the link is up
   after = std::max({after, hard_write_, context.boot_write});
+  if (is_recovering()) FlagAsRecovering(message);
   context.out.Emit(quorate::Send{
       .to = to, .session = session, .after = after, .message = {group_, std::move(message)}});
 }
@@ -441,6 +455,7 @@ void Raft::Finish(StepContext& context) {
   if (asleep_ && (leads() ? !IsIdle(context) : needs_state_)) WakeUp(context);
   if (leads()) {
     Leader& leader = std::get<Leader>(role_);
+    if (is_recovering()) EndRecoveryAt(context, leader.barrier);
     for (Progress& peer : leader.peers) {
       SendWhatIsDue(context, leader, peer);
       EndCatchUpIfOver(peer, log_, context.now.mono);

@@ -8,7 +8,7 @@
 // Source: Raft dissertation; every rule that was paid for by somebody stands in docs/internals/raft.md.
 //
 // The code by protocol concern: raft.cc (terms, roles, dispatch), election.cc, replication.cc (leader),
-// follower.cc, reads.cc, membership.cc, snapshot.cc, transfer in election.cc, sleep.cc, invariants.cc.
+// follower.cc, reads.cc, membership.cc, snapshot.cc, transfer in election.cc, sleep.cc, recovery.cc, invariants.cc.
 #pragma once
 #include <algorithm>
 #include <array>
@@ -55,6 +55,7 @@ struct Candidacy {  // of a pre-candidate or a candidate
   NodeSet granted;
   NodeSet refused;
   MonoTime began_at = {};
+  NodeSet recovering = {};  // those that were when they granted
   friend bool operator==(const Candidacy&, const Candidacy&) = default;
 };
 
@@ -110,6 +111,7 @@ struct Leader {
   Index own_entry;        // its last one that nobody asked for
   Index late_entry = {};  // the last of EntryKind::kLate that it has appended
   StallProbe stall_probe;
+  NodeSet recovering;  // this node if it is, and the peers whose latest reply said so
   friend bool operator==(const Leader&, const Leader&) = default;
 };
 
@@ -226,6 +228,13 @@ class Raft {
     needs_state_ = false;
     return true;
   }
+  // The disk is an old copy: this node completes no majority until it has recovered (recovery.cc).
+  void BeginRecovery(StepContext& context);
+  bool is_recovering() const { return hard_.is_recovering; }
+  // Whether a heartbeat may end the peer's recovery.
+  bool HasRecovered(const Progress& peer) const;
+  // When this node last saw that old disks may have lost acknowledged writes; nullopt: not in this boot.
+  std::optional<MonoTime> writes_doubted_at() const { return writes_doubted_at_; }
   // See `RecoveredGroup::is_restored`. It ends when a leader has restarted the history.
   bool is_restored() const { return is_restored_; }
   bool needs_state() const { return needs_state_; }
@@ -417,7 +426,7 @@ class Raft {
   void ReplyHolds(StepContext& context, NodeId to, const SnapshotName& name);
   void Answer(StepContext& context, NodeId to, const SnapshotName& name, SnapshotVerdict verdict);
   // Nothing that was applied is taken back.
-  bool IsTooOldForMe(EntryId state) const;
+  bool IsTooOldForMe(EntryId state, const ModeState& mode) const;
   Index CompactionBound() const;
   Index LaggingBound(const StepContext& context) const;
   Index CompactionTarget(const StepContext& context, Index applied) const;
@@ -426,6 +435,15 @@ class Raft {
 
   // ---- sleep.cc -------------------------------------------------------------------------------------------
   bool IsIdle(const StepContext& context) const;
+
+  // ---- recovery.cc ----------------------------------------------------------------------------------------
+  // Requires: `entry` was appended after the restore.
+  void EndRecoveryAt(StepContext& context, Index entry);
+  // A reply of this term has come from the peer.
+  void NoteRecovery(StepContext& context, Progress& peer, bool is_recovering);
+  void DoubtWrites(const StepContext& context) { writes_doubted_at_ = context.now.mono; }
+  bool ContradictsCommitted(const AppendRequest& request) const;
+  void OnCommittedEntriesLost(StepContext& context);
 
   // ---- invariants.cc --------------------------------------------------------------------------------------
   void CheckInvariants() const;
@@ -474,7 +492,10 @@ class Raft {
   bool is_mode_stale_ = false;  // `mode_` is from a state that was found lost at boot
   bool is_restored_ = false;
   Revision restored_revision_;
-  int deferred_campaigns_ = 0;  // since a leader was last heard
+  Term term_at_boot_;
+  std::optional<MonoTime> writes_doubted_at_;
+  bool has_lost_branch_ = false;  // the state has applied entries that the leader's log lacks
+  int deferred_campaigns_ = 0;    // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;           // entries to be applied are being read; 0 = none
   bool compacting_ = false;          // a flush was asked for, to drop the log's prefix behind it

@@ -171,6 +171,7 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
   Progress* peer = FindPeer(from);
   if (leader == nullptr || peer == nullptr) return context.out.Drop(DropReason::kNotInThisRole);
   peer->last_contact = context.now.mono;
+  NoteRecovery(context, *peer, reply.is_recovering);
   switch (reply.verdict) {
     case SnapshotVerdict::kStaleTerm:
       return context.out.Drop(DropReason::kMalformed);
@@ -248,7 +249,8 @@ void Raft::DiscardState(StepContext& context, StateFault fault) {
 }
 
 // After a loss, the origin logs of the eras that ended before `acted_` may be gone: the log cannot be replayed across them.
-bool Raft::IsTooOldForMe(EntryId state) const {
+bool Raft::IsTooOldForMe(EntryId state, const ModeState& mode) const {
+  if (has_lost_branch_) return mode != mode_;  // a mode switch cannot be undone
   if (state_fault_ == StateFault::kLost && state.index < acted_) return true;
   return needs_state_ && state.index < applied_.index;
 }
@@ -293,7 +295,7 @@ void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChun
     AdvanceCommit(context, chunk.name.entry.index);
     if (!needs_state_) return ReplyHolds(context, from, chunk.name);
   }
-  if (IsTooOldForMe(chunk.name.entry))
+  if (IsTooOldForMe(chunk.name.entry, chunk.mode))
     return Answer(context, from, chunk.name, SnapshotVerdict::kTooOld);
   if (!chunk.configuration.IsValid() || chunk.name.entry.term > hard_.term ||
       chunk.configuration_index > chunk.name.entry.index) {
@@ -426,7 +428,8 @@ void Raft::InstallState(StepContext& context) {
   const EntryId entry = incoming.name.entry;
   // The log goes on behind the state: from what a crash does not take.
   const bool is_sure = !log_.Holds(entry) || entry.index <= log_.durable();
-  if (IsTooOldForMe(entry) || (needs_state_ && !is_sure)) return RefuseWaitingState(context);
+  if (IsTooOldForMe(entry, incoming.mode) || (needs_state_ && !is_sure))
+    return RefuseWaitingState(context);
   if (!needs_state_ && (entry.index <= commit_ || log_.Holds(entry))) {  // the log got there
     const NodeId from = incoming.from;
     const SnapshotName name = incoming.name;
@@ -451,6 +454,7 @@ void Raft::InstallState(StepContext& context) {
   } else {
     incoming.write = context.out.Record(ResetLog{group_, start});
     log_.Reset(start, incoming.write);
+    if (std::exchange(has_lost_branch_, false)) commit_ = entry.index;
   }
   const auto stands_for = [&](Index& at) {
     if (at <= entry.index || at > log_.last().index) at = Index();

@@ -19,11 +19,13 @@ namespace quorate {
 struct HardState {
   Term term;
   NodeId vote;  // in `term`; nobody = 0. Cleared only by a higher term.
+  // The disk is an old copy, and what it has forgotten may still matter (recovery.cc). Needs cluster version 7.
+  bool is_recovering = false;
   friend bool operator==(const HardState&, const HardState&) = default;
 };
 
 enum class EntryKind : std::uint8_t {  // stored: do not renumber
-  kBarrier = 1,          // empty; the first entry of every leadership, or a stall probe
+  kBarrier = 1,          // empty; the first entry of a leadership, a stall probe, or for a recovery
   kCommand = 2,          // for the state machine: session, sequence number, command
   kOpenSession = 3,      // opens a session whose id is this entry's index
   kConfiguration = 4,    // an encoded Configuration

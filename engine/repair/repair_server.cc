@@ -34,6 +34,8 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
     constexpr std::uint64_t kWholeEra = std::numeric_limits<std::uint64_t>::max() - 1;
     bounds = {kWholeEra, kWholeEra, raft.state_fault() == StateFault::kNone ? kWholeEra : 0};
   }
+  // A recovering node may have held the entry, and acknowledged it.
+  if (log.is_raft() && raft.is_recovering()) reply.verdict = RepairVerdict::kDamaged;
   if (!bounds || (wanted.number > bounds->start && !HoldsEntry(logs, log, wanted))) return reply;
   reply.in_state = bounds->in_state;
   reply.verdict =

@@ -48,6 +48,7 @@ RecoveredGroup GroupSet::Create(StepContext& step, GroupId group, const Namespac
   Raft& raft = groups_.emplace(group, Raft(self_, boot_, created)).first->second;
   step.out.Emit(SwitchGeneration{group, kFirstGeneration, seq, created.mode});
   raft.Start(step);
+  if (step.is_recovering) raft.BeginRecovery(step);  // the lost disk may have had this group
   Touch(group);
   return created;
 }

@@ -164,7 +164,8 @@ void Heartbeater::SendHeartbeats(ReplicaContext& context) {
            .counter = raft.leadership()->last_counter,
            .commit = term ? EntryId{known, *term} : EntryId{},
            .sleeps = raft.asleep(),
-           .lacks_space = step.version >= kClusterVersion3 && raft.QuorumLacksSpace(step)});
+           .lacks_space = step.version >= kClusterVersion3 && raft.QuorumLacksSpace(step),
+           .ends_recovery = term && raft.HasRecovered(*peer)});
     }
     heartbeat.asleep = sleepers_.FollowedBy(link.node).digest;
     if (heartbeat.items.empty() && (!all || heartbeat.asleep == 0)) continue;

@@ -63,6 +63,7 @@ class WriteTracker {
                           [](const BootRecord&) { return kEveryGroup; },
                           [](const SetTimeFloor&) { return kEveryGroup; },
                           [](const MarkRemoved&) { return kEveryGroup; },
+                          [](const SetPastBoots&) { return kEveryGroup; },
                           [](const auto& of_group) { return of_group.group; },
                       },
                       record);

@@ -111,11 +111,35 @@ void GetEnum(Decoder& in, Enum& value, Enum last) {
   value = static_cast<Enum>(number);
 }
 void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVote); }
-void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdict::kNoSpace); }
-void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
 void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kLate); }
+
+// From cluster version 7 on, the top bit of a reply's kind or verdict says that its sender is recovering.
+constexpr std::uint8_t kFromRecovering = 0x80;
+template <class Enum, class Flag>
+struct Flagged {
+  Enum& value;
+  Flag& is_recovering;
+  std::remove_const_t<Enum> last;
+};
+template <class Enum, class Flag>
+Flagged<Enum, Flag> WithFlag(Enum& value, Flag& is_recovering, std::remove_const_t<Enum> last) {
+  return {value, is_recovering, last};
+}
+template <class Enum, class Flag>
+void Put(WireEncoder& out, Flagged<Enum, Flag> field) {
+  out.U8(static_cast<std::uint8_t>(static_cast<std::uint8_t>(field.value) |
+                                   (field.is_recovering ? kFromRecovering : 0)));
+}
+template <class Enum, class Flag>
+void Get(Decoder& in, Flagged<Enum, Flag> field) {
+  const std::uint8_t byte = in.U8();
+  const int number = byte & ~kFromRecovering;
+  if (number < 1 || number > static_cast<int>(field.last)) return in.Fail();
+  field.value = static_cast<Enum>(number);
+  field.is_recovering = byte != number;
+}
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void Put(WireEncoder& out, DropReason reason) {
@@ -141,7 +165,7 @@ void Get(Decoder& in, VersionVector& vector) { vector = DecodeVector(in); }
     [&out](const auto&... fields) { (Put(out, fields), ...); }(__VA_ARGS__); \
   }                                                                          \
   void Get(Decoder& in, Type& m) {                                           \
-    [&in](auto&... fields) { (Get(in, fields), ...); }(__VA_ARGS__);         \
+    [&in](auto&&... fields) { (Get(in, fields), ...); }(__VA_ARGS__);        \
   }
 
 QUORATE_WIRE_FIELDS(EntryId, m.index, m.term)
@@ -169,43 +193,44 @@ void Get(Decoder& in, Entry& entry) {
   const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
   if (!configuration.ok() || !configuration->IsValid()) in.Fail();
 }
-// Two flags in the byte of a boolean. The second may be set from cluster version 3 on.
-void PutFlags(WireEncoder& out, bool first, bool second) {
-  out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
+// Three flags in the byte of a boolean. The second may be set from cluster version 3 on, the third from version 7.
+void PutFlags(WireEncoder& out, bool first, bool second, bool third) {
+  out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0)));
 }
-void GetFlags(Decoder& in, bool& first, bool& second) {
+void GetFlags(Decoder& in, bool& first, bool& second, bool& third) {
   const std::uint8_t flags = in.U8();
-  if (flags > 3) in.Fail();
+  if (flags > 7) in.Fail();
   first = (flags & 1) != 0;
   second = (flags & 2) != 0;
+  third = (flags & 4) != 0;
 }
 void Put(WireEncoder& out, const HeartbeatItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
   Put(out, item.commit);
-  PutFlags(out, item.sleeps, item.lacks_space);
+  PutFlags(out, item.sleeps, item.lacks_space, item.ends_recovery);
 }
 void Get(Decoder& in, HeartbeatItem& item) {
   Get(in, item.group);
   Get(in, item.term);
   Get(in, item.counter);
   Get(in, item.commit);
-  GetFlags(in, item.sleeps, item.lacks_space);
+  GetFlags(in, item.sleeps, item.lacks_space, item.ends_recovery);
 }
 void Put(WireEncoder& out, const HeartbeatReplyItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
   Put(out, item.follows);
-  PutFlags(out, item.rests, item.lacks_space);
+  PutFlags(out, item.rests, item.lacks_space, item.is_recovering);
 }
 void Get(Decoder& in, HeartbeatReplyItem& item) {
   Get(in, item.group);
   Get(in, item.term);
   Get(in, item.counter);
   Get(in, item.follows);
-  GetFlags(in, item.rests, item.lacks_space);
+  GetFlags(in, item.rests, item.lacks_space, item.is_recovering);
 }
 QUORATE_WIRE_FIELDS(ForwardedRequest, m.id, m.kind, m.payload)
 QUORATE_WIRE_FIELDS(ForwardedOutcome, m.id, m.verdict, m.index, m.result)
@@ -240,7 +265,8 @@ void GetList(Decoder& in, List& list, std::size_t least_bytes) {
 // ---- messages, in the order of the list -------------------------------------------------------------
 
 QUORATE_WIRE_FIELDS(VoteRequest, m.term, m.kind, m.proposed, m.campaign, m.last)
-QUORATE_WIRE_FIELDS(VoteReply, m.term, m.kind, m.proposed, m.campaign, m.granted, m.reason)
+QUORATE_WIRE_FIELDS(VoteReply, m.term, WithFlag(m.kind, m.is_recovering, VoteKind::kTransferVote),
+                    m.proposed, m.campaign, m.granted, m.reason)
 
 void Put(WireEncoder& out, const AppendRequest& m) {
   Put(out, m.term);
@@ -255,7 +281,9 @@ void Get(Decoder& in, AppendRequest& m) {
   GetList(in, m.entries, kLeastEntryBytes);
 }
 
-QUORATE_WIRE_FIELDS(AppendReply, m.term, m.verdict, m.match, m.prev, m.hint)
+QUORATE_WIRE_FIELDS(AppendReply, m.term,
+                    WithFlag(m.verdict, m.is_recovering, AppendVerdict::kNoSpace), m.match, m.prev,
+                    m.hint)
 QUORATE_WIRE_FIELDS(CommitNotice, m.term, m.entry)
 
 void Put(WireEncoder& out, const Heartbeat& m) {
@@ -302,7 +330,8 @@ void Get(Decoder& in, SnapshotChunk& m) {
   Get(in, m.rows_of);
 }
 
-QUORATE_WIRE_FIELDS(SnapshotReply, m.term, m.name, m.verdict, m.next, m.match)
+QUORATE_WIRE_FIELDS(SnapshotReply, m.term, m.name,
+                    WithFlag(m.verdict, m.is_recovering, SnapshotVerdict::kNeeds), m.next, m.match)
 QUORATE_WIRE_FIELDS(TimeoutNow, m.term)
 QUORATE_WIRE_FIELDS(ReadIndexRequest, m.term, m.id)
 QUORATE_WIRE_FIELDS(ReadIndexReply, m.term, m.id, m.confirmed, m.index)

@@ -89,6 +89,9 @@ void PutHello(const HelloFrame& hello, std::string& out) {
     encoder.Varint(hello.seen_after.value());
   }
   if (hello.protocol >= kProtocolWithClusterId) encoder.U64(hello.cluster_id.value());
+  if (hello.protocol < kProtocolWithWatermarks) return;
+  encoder.Varint(hello.heard.boot.value());
+  encoder.Varint(hello.heard.writes.value());
 }
 
 absl::StatusOr<Frame> GetHello(std::string_view body) {
@@ -107,6 +110,8 @@ absl::StatusOr<Frame> GetHello(std::string_view body) {
     hello.seen_after = BootNumber(in.Varint());
   }
   if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = ClusterId(in.U64());
+  if (hello.protocol >= kProtocolWithWatermarks)
+    hello.heard = {BootNumber(in.Varint()), PersistSeq(in.Varint())};
   if (!in.done() || has_seen > 1) return absl::InvalidArgumentError("malformed hello");
   switch (static_cast<HelloKind>(kind)) {
     case HelloKind::kAsk:
@@ -117,22 +122,29 @@ absl::StatusOr<Frame> GetHello(std::string_view body) {
   return absl::InvalidArgumentError(absl::StrCat("hello of unknown kind ", kind));
 }
 
+FrameKind KindOf(const BatchFrame& batch) {
+  return batch.synced == PersistSeq() ? FrameKind::kBatch : FrameKind::kCountedBatch;
+}
+
 void PutBatchHead(const BatchFrame& batch, std::string& out) {
   Encoder encoder(out);
   encoder.Varint(batch.from.value());
   encoder.Varint(batch.to.value());
   PutConn(encoder, batch.from_conn);
   PutConn(encoder, batch.to_conn);
+  if (KindOf(batch) == FrameKind::kCountedBatch) encoder.Varint(batch.synced.value());
 }
 
-absl::StatusOr<Frame> GetBatch(std::string_view body) {
+absl::StatusOr<Frame> GetBatch(FrameKind kind, std::string_view body) {
   Decoder in(body);
   BatchFrame batch;
   batch.from = NodeId(GetU32(in));
   batch.to = NodeId(GetU32(in));
   batch.from_conn = GetConn(in);
   batch.to_conn = GetConn(in);
-  if (!in.ok()) return absl::InvalidArgumentError("malformed head of a batch");
+  if (kind == FrameKind::kCountedBatch) batch.synced = PersistSeq(in.Varint());
+  if (!in.ok() || KindOf(batch) != kind)
+    return absl::InvalidArgumentError("malformed head of a batch");
   absl::StatusOr<std::vector<PeerMessage>> messages = DecodePeerMessages(in.Rest());
   if (!messages.ok()) return messages.status();
   batch.messages = *std::move(messages);
@@ -144,7 +156,8 @@ absl::StatusOr<Frame> GetBody(std::uint8_t kind, std::string_view body) {
     case FrameKind::kHello:
       return GetHello(body);
     case FrameKind::kBatch:
-      return GetBatch(body);
+    case FrameKind::kCountedBatch:
+      return GetBatch(static_cast<FrameKind>(kind), body);
     case FrameKind::kFragment:
       return absl::InvalidArgumentError("a fragment is not a whole frame");
   }
@@ -265,7 +278,7 @@ std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std:
   std::size_t left_out = 0;
   std::size_t next = 0;  // message
   do {
-    const std::size_t begin = BeginFrame(FrameKind::kBatch, out);
+    const std::size_t begin = BeginFrame(KindOf(batch), out);
     PutBatchHead(batch, out);
     std::size_t held = 0;  // messages in this frame
     while (next < batch.messages.size() && held < kMaxMessagesInList) {
@@ -293,7 +306,7 @@ std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std:
 
 SplitFrame::SplitFrame(const BatchFrame& batch) {
   REQUIRE(batch.messages.size() <= kMaxMessagesInList);
-  BeginFrame(FrameKind::kBatch, bytes_);
+  BeginFrame(KindOf(batch), bytes_);
   PutBatchHead(batch, bytes_);
   for (const PeerMessage& message : batch.messages) EncodePeerMessage(message, bytes_, &payloads_);
   std::vector<std::string_view> pieces = Pieces();

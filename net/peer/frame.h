@@ -20,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "engine/peer/watermark.h"
 #include "engine/raft/message.h"
 #include "net/peer/codec.h"
 
@@ -32,12 +33,14 @@ inline constexpr std::uint32_t kProtocolVersion = 2;
 // Protocol 4 is cluster version 4. Its hellos carry the cluster's ID.
 inline constexpr std::uint32_t kProtocolWithClusterId = 4;
 // Each later protocol has the number of its cluster version, too.
-inline constexpr std::uint32_t kNewestProtocolVersion = 6;
+inline constexpr std::uint32_t kProtocolWithWatermarks = 7;
+inline constexpr std::uint32_t kNewestProtocolVersion = 7;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,
   kBatch = 2,
-  kFragment = 3,  // part of the bytes of one batch; from cluster version 3
+  kFragment = 3,      // part of the bytes of one batch; from cluster version 3
+  kCountedBatch = 4,  // a batch with `synced`; from cluster version 7
 };
 
 // One attempt of a node to be linked with one peer. Never given twice: the incarnation tells data
@@ -66,6 +69,7 @@ struct HelloFrame {
   BootNumber conn_after = {};
   BootNumber seen_after = {};  // 0 without `seen`
   ClusterId cluster_id = {};   // from protocol 4; 0: the sender does not know it yet
+  Watermark heard = {};  // from protocol 7: the greatest that the receiver's batches have shown
   friend bool operator==(const HelloFrame&, const HelloFrame&) = default;
 };
 
@@ -75,6 +79,7 @@ struct BatchFrame {
   ConnNumber from_conn;  // both as the sender knows them
   ConnNumber to_conn;
   std::vector<PeerMessage> messages;
+  PersistSeq synced = {};  // log writes of the sender's boot; 0: they are not counted
   friend bool operator==(const BatchFrame&, const BatchFrame&) = default;
 };
 

@@ -11,6 +11,10 @@ namespace quorate {
 
 namespace {
 
+// Far longer than the connection to a machine that is gone stays open.
+constexpr Duration kTimeToYield = Seconds(10);
+constexpr int kHellosToYield = 4;
+
 // A later life, lived on a disk that knows nothing of the earlier one.
 bool HasForgotten(const ConnNumber& life, BootNumber after, const ConnNumber& earlier) {
   return life.incarnation == earlier.incarnation && after < earlier.boot &&
@@ -51,15 +55,18 @@ Link::Link(const Identity& self, BootNumber boot, NodeId peer, const LinkOptions
       hello_max_(options.hello_max),
       after_(options.last_boot.value_or(BootNumber(boot.value() - 1))),
       conn_{self.incarnation, boot, 1},
+      past_boots_(options.past_boots),
       pause_(options.hello_first) {
   REQUIRE(self_ != NodeId{} && peer_ != NodeId{} && self_ != peer_);
   REQUIRE(boot > BootNumber{});
   REQUIRE(hello_first_ > Duration{} && hello_max_ >= hello_first_);
+  if (past_boots_.empty()) past_boots_.push_back({after_, {}});
   const auto met = options.met.find(peer);
   if (met == options.met.end()) return;
   // As if the first hello of that life had just come.
   peer_conn_ = ConnNumber{met->second.incarnation, met->second.boot, 1};
   peer_after_ = met->second.after;
+  peer_life_ = met->second;
 }
 
 void Link::Enable(MonoTime now, LinkOutputs& out) {
@@ -126,16 +133,57 @@ std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (const std::optional<RejectReason> foreign = WhyForeign(hello)) return foreign;
   if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
     return RejectReason::kOtherProtocol;
-  if (const std::optional<RejectReason> past = IsPast(hello)) return past;
+  const std::optional<RejectReason> past = IsPast(hello);
+  if (past && !(past == RejectReason::kOtherDisk && AllowsRecovery(hello))) return past;
   if (!hello.seen.has_value()) return std::nullopt;
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;
-  if (*hello.seen > conn_ || HasForgotten(conn_, after_, *hello.seen))
+  if (*hello.seen > conn_) return RejectReason::kOwnPast;
+  if (AllowsRecovery(hello)) return std::nullopt;
+  if (HasForgotten(conn_, after_, *hello.seen) || FindLostWatermark(hello))
     return RejectReason::kOwnPast;
   return std::nullopt;
 }
 
+// Both sides know the cluster's ID, and one of them knows that it has reached version 7.
+bool Link::AllowsRecovery(const HelloFrame& hello) const {
+  return cluster_id_ != ClusterId() && hello.cluster_id == cluster_id_ &&
+         std::max(protocol_, hello.protocol) >= kProtocolWithWatermarks;
+}
+
+// A boot is durable before it says hello, so the boot that the peer has accepted is a claim too.
+std::optional<Watermark> Link::FindLostWatermark(const HelloFrame& hello) const {
+  if (has_recorded_old_disk_ || !hello.seen || hello.seen->incarnation != conn_.incarnation ||
+      std::max(protocol_, hello.protocol) < kProtocolWithWatermarks)
+    return std::nullopt;
+  // A disk from before version 7 knows only its last boot, but it has never announced a count.
+  const bool has_counted = past_boots_.back().writes != PersistSeq();
+  for (const Watermark claim : {hello.heard, Watermark{hello.seen->boot, {}}}) {
+    if (claim.boot == conn_.boot) continue;
+    if (LacksWatermark(past_boots_, claim) || (!has_counted && claim.writes != PersistSeq()))
+      return claim;
+  }
+  return std::nullopt;
+}
+
+void Link::WatchForOriginal(MonoTime now, const HelloFrame& hello) {
+  const bool is_for_original = has_recorded_old_disk_ && !up_ && hello.kind == HelloKind::kAnswer &&
+                               hello.seen && hello.seen->boot < conn_.boot;
+  hellos_for_original_ = is_for_original ? hellos_for_original_ + 1 : 0;
+  if (hellos_for_original_ == 1) first_hello_for_original_ = now;
+  is_displaced_ =
+      hellos_for_original_ >= kHellosToYield && now - first_hello_for_original_ >= kTimeToYield;
+}
+
 void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
   const std::optional<RejectReason> refused = Judge(hello);
+  // A later boot may be a running copy, or this node's own under a clock that was ahead. Either may have made promises.
+  if (AllowsRecovery(hello) &&
+      refused.value_or(RejectReason::kOtherDisk) == RejectReason::kOtherDisk) {
+    if (const std::optional<Watermark> lost = FindLostWatermark(hello)) {
+      out.emplace_back(OldDisk{peer_, *lost});
+      return;
+    }
+  }
   if (refused.has_value()) {
     out.emplace_back(FrameRejected{peer_, *refused});
     // A peer whose disk went back in time learns so from what this side has seen (kOwnPast there).
@@ -149,6 +197,8 @@ void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
   protocol_ = std::max(protocol_, hello.protocol >= kProtocolWithClusterId ? hello.protocol : 0);
   peer_has_cluster_id_ |= hello.cluster_id != ClusterId();
   Accept(now, hello, out);
+  WatchForOriginal(now, hello);
+  has_checked_disk_ |= hello.seen && hello.seen->boot == conn_.boot;
   const bool knows_mine = enabled_ && hello.seen == conn_;  // before that, nobody can: a forgery
   if (knows_mine && !up_) GoUp(out);
   // An answer is never answered while up, so hellos die out. One that shows an older attempt of mine is a
@@ -165,7 +215,10 @@ void Link::OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out) {
     out.emplace_back(FrameRejected{peer_, RejectReason::kOtherNode});
     return;
   }
-  if (!enabled_ || batch.to_conn != conn_ || batch.from_conn != peer_conn_) {
+  // The hello that was lost or overtaken may have been the one that shows an old disk.
+  const bool awaits_hello = !up_ && !has_checked_disk_ &&
+                            (protocol_ >= kProtocolWithWatermarks || batch.synced != PersistSeq());
+  if (!enabled_ || batch.to_conn != conn_ || batch.from_conn != peer_conn_ || awaits_hello) {
     out.emplace_back(FrameRejected{peer_, RejectReason::kOtherSession});
     if (!up_)
       SayUnlessJustSaid(now,
@@ -174,7 +227,9 @@ void Link::OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out) {
   }
   // The peer packs batches only once it knows that this side accepted its attempt, and with the attempt of
   // this side that it has accepted itself: it is up, in this very pair. Its answer was lost or overtaken.
+  if (batch.synced != PersistSeq()) protocol_ = std::max(protocol_, kProtocolWithWatermarks);
   if (!up_) GoUp(out);
+  peer_life_->heard = std::max(peer_life_->heard, {batch.from_conn.boot, batch.synced});
   out.emplace_back(FrameReceived{peer_, last_session_, std::move(batch.messages)});
 }
 
@@ -193,6 +248,12 @@ void Link::GoUp(LinkOutputs& out) {
   up_ = true;
   last_session_ = quorate::Next(last_session_);
   next_hello_ = kNever;
+  Life life{peer_conn_->incarnation, peer_conn_->boot, peer_after_};
+  // The peer may crash before it has recorded that its disk is old.
+  if (protocol_ >= kProtocolWithWatermarks && peer_life_ &&
+      peer_life_->incarnation == life.incarnation)
+    life.heard = peer_life_->heard;
+  peer_life_ = life;
   out.emplace_back(LinkUp{peer_, peer_conn_->boot, last_session_});
 }
 
@@ -211,6 +272,8 @@ void Link::Say(MonoTime now, LinkOutputs& out) {
 }
 
 HelloFrame Link::Hello() const {
+  const bool returns_watermark = protocol_ >= kProtocolWithWatermarks && peer_life_ &&
+                                 peer_life_->incarnation == peer_conn_->incarnation;
   return {.from = self_,
           .to = peer_,
           .cluster = cluster_,
@@ -220,7 +283,8 @@ HelloFrame Link::Hello() const {
           .seen = peer_conn_,
           .conn_after = after_,
           .seen_after = peer_after_,
-          .cluster_id = cluster_id_};
+          .cluster_id = cluster_id_,
+          .heard = returns_watermark ? peer_life_->heard : Watermark()};
 }
 
 void Link::SayUnlessJustSaid(MonoTime now, LinkOutputs& out) {

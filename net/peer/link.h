@@ -17,6 +17,9 @@
 //   date, a life whose disk has forgotten an earlier one that a peer knows is a stranger's: it is not accepted, and learns why.
 //   So it does not put the member out. A peer that has not met the member's latest life may take the stranger in. Then the
 //   member goes on without that link; but what was promised to the stranger may count, so that the member's next life is refused.
+// Old disks, from protocol 7: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
+//   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
+//   it meanwhile, but keeps that watermark until a batch of the new boot arrives.
 // Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
 //   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
 //   lags then repeats it in the newer protocol.
@@ -45,6 +48,7 @@ struct Life {
   Incarnation incarnation;
   BootNumber boot;
   BootNumber after;
+  Watermark heard = {boot, {}};  // the greatest that its batches have shown
   friend bool operator==(const Life&, const Life&) = default;
 };
 using Lives = std::map<NodeId, Life>;
@@ -55,6 +59,7 @@ struct LinkOptions {
   // The life before this one, as this disk knows it; 0: this is the first. nullopt: boots are numbered without gaps.
   std::optional<BootNumber> last_boot = {};
   Lives met = {};  // the latest of each peer that earlier lives of this node were linked with
+  std::vector<Watermark> past_boots = {};  // `Recovered::past_boots`
 };
 
 enum class RejectReason : std::uint8_t {
@@ -80,8 +85,8 @@ struct FrameRejected {
   RejectReason reason;
   friend bool operator==(const FrameRejected&, const FrameRejected&) = default;
 };
-// What a link asks for, in order. The first three are inputs of the engine as they are.
-using LinkOutput = std::variant<LinkUp, LinkDown, FrameReceived, SayHello, FrameRejected>;
+// What a link asks for, in order. The first four are inputs of the engine as they are.
+using LinkOutput = std::variant<LinkUp, LinkDown, FrameReceived, OldDisk, SayHello, FrameRejected>;
 using LinkOutputs = std::vector<LinkOutput>;
 
 class Link {
@@ -105,14 +110,18 @@ class Link {
 
   // For its hellos from now on.
   void SetCluster(ClusterVersion version, ClusterId id);
+  // The recovery from an old disk is durable, so no claim about earlier boots matters any more.
+  void OnOldDiskRecorded() { has_recorded_old_disk_ = true; }
 
   NodeId peer() const { return peer_; }
   bool up() const { return up_; }
   LinkSession session() const { return up_ ? last_session_ : LinkSession{}; }
   const ConnNumber& conn() const { return conn_; }
   const std::optional<ConnNumber>& peer_conn() const { return peer_conn_; }
-  // Requires: up.
-  Life peer_life() const { return {peer_conn_->incarnation, peer_conn_->boot, peer_after_}; }
+  // Of the latest session, or as `LinkOptions::met` had it; nullopt: there was none.
+  const std::optional<Life>& peer_life() const { return peer_life_; }
+  // This node runs on a copy, and the peer stays linked with the original: an earlier boot is still running.
+  bool is_displaced() const { return is_displaced_; }
   // Why the sender may belong to another cluster. Such a hello changes nothing here.
   std::optional<RejectReason> WhyForeign(const HelloFrame& hello) const;
   // It says nothing new: the life or attempt is over, or of another disk than the one that is known.
@@ -127,6 +136,9 @@ class Link {
   void OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out);
   void OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out);
   std::optional<RejectReason> Judge(const HelloFrame& hello) const;
+  bool AllowsRecovery(const HelloFrame& hello) const;
+  std::optional<Watermark> FindLostWatermark(const HelloFrame& hello) const;
+  void WatchForOriginal(MonoTime now, const HelloFrame& hello);
   void Accept(MonoTime now, const HelloFrame& hello, LinkOutputs& out);
   void GoUp(LinkOutputs& out);
   void GoDown(MonoTime now, LinkOutputs& out);
@@ -145,6 +157,14 @@ class Link {
   BootNumber peer_after_;
   ConnNumber conn_;
   std::optional<ConnNumber> peer_conn_;
+  std::optional<Life> peer_life_;
+  std::vector<Watermark> past_boots_;
+  bool has_recorded_old_disk_ = false;
+  bool has_checked_disk_ =
+      false;  // against a hello that the peer sent after it had accepted this boot
+  int hellos_for_original_ = 0;  // in a row
+  MonoTime first_hello_for_original_;
+  bool is_displaced_ = false;
   LinkSession last_session_;
   bool enabled_ = false;
   bool up_ = false;

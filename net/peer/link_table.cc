@@ -4,6 +4,11 @@
 #include <utility>
 
 namespace quorate {
+namespace {
+
+constexpr Duration kStoreLivesEvery = Seconds(1);
+
+}  // namespace
 
 LinkTable::LinkTable(const Identity& self, BootNumber boot, const LinkOptions& options)
     : self_(self), boot_(boot), options_(options) {}
@@ -15,6 +20,7 @@ void LinkTable::AddPeer(MonoTime now, NodeId peer, LinkOutputs& out) {
   if (removed == removed_.end()) {
     Link& link = links_.emplace(peer, Link(self_, boot_, peer, options_)).first->second;
     link.SetCluster(version_, cluster_id_);
+    if (has_recorded_old_disk_) link.OnOldDiskRecorded();
     if (enabled_) link.Enable(now, out);
   } else {
     Link& link = links_.emplace(peer, std::move(removed->second)).first->second;
@@ -49,6 +55,24 @@ void LinkTable::SetCluster(ClusterVersion version, ClusterId id) {
   for (auto& [peer, link] : links_) link.SetCluster(version, id);
 }
 
+void LinkTable::SetDisk(PersistSeq synced, bool has_recorded_old_disk) {
+  synced_ = synced;
+  if (!has_recorded_old_disk || std::exchange(has_recorded_old_disk_, true)) return;
+  for (auto& [peer, link] : links_) link.OnOldDiskRecorded();
+  for (auto& [peer, link] : removed_) link.OnOldDiskRecorded();
+}
+
+std::optional<Lives> LinkTable::TakeLives(MonoTime now) {
+  if (now < lives_due_at_) return std::nullopt;
+  lives_due_at_ = now + kStoreLivesEvery;
+  bool has_changed = false;
+  for (const auto& [peer, link] : links_) {
+    if (const std::optional<Life>& life = link.peer_life())
+      has_changed |= std::exchange(options_.met[peer], *life) != *life;
+  }
+  return has_changed ? std::optional(options_.met) : std::nullopt;
+}
+
 void LinkTable::RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out) {
   const auto found = links_.find(peer);
   if (found == links_.end()) return;
@@ -74,6 +98,7 @@ void LinkTable::Enable(MonoTime now, LinkOutputs& out) {
 void LinkTable::Reset(MonoTime now, NodeId peer, LinkOutputs& out) {
   Link* const link = Find(peer);
   if (link == nullptr) return;
+  if (link->up()) lives_due_at_ = now;
   link->Reset(now, out);
   FindNextTimer();
 }
@@ -86,9 +111,12 @@ void LinkTable::OnFrame(MonoTime now, Frame frame, LinkOutputs& out) {
     out.emplace_back(FrameRejected{sender, RejectReason::kOtherNode});
   } else {
     const MonoTime timer = link->NextTimer();
+    const LinkSession session = link->session();
     const auto* const hello = std::get_if<HelloFrame>(&frame);
     const ClusterId senders_id = hello == nullptr ? ClusterId() : hello->cluster_id;
     link->OnFrame(now, std::move(frame), out);
+    if (link->session() != session) lives_due_at_ = now;
+    is_disk_outdated_ |= link->is_displaced();
     if (link->up()) {
       Remove(witnesses_, sender);
     } else if (out.size() > first &&
@@ -109,7 +137,9 @@ void LinkTable::OnTimer(MonoTime now, LinkOutputs& out) {
 std::optional<BatchFrame> LinkTable::Pack(Outgoing outgoing) const {
   const Link* const found = link(outgoing.to);
   if (found == nullptr) return std::nullopt;
-  return found->Pack(outgoing.session, std::move(outgoing.messages));
+  std::optional<BatchFrame> batch = found->Pack(outgoing.session, std::move(outgoing.messages));
+  if (batch) batch->synced = synced_;
+  return batch;
 }
 
 const Link* LinkTable::link(NodeId peer) const {

@@ -5,7 +5,8 @@
 //     * boot: construct; `Enable` once the boot record is durable;
 //     * a frame arrived: `OnFrame`; a timer is due: `OnTimer`; a carrier broke or was made: `Reset`;
 //     * the host's WirePort::Send(outgoing): `Pack`, and what comes back goes on the wire;
-//     * every output: LinkUp, LinkDown, FrameReceived go into the host; SayHello goes on the wire;
+//     * after the host's steps, before anything is packed: `SetDisk`; once a turn: `TakeLives`;
+//     * every output: LinkUp, LinkDown, FrameReceived, OldDisk go into the host; SayHello goes on the wire;
 //       FrameRejected is counted.
 // Invariants: those of each link. Limits: one link a peer; frames of strangers are rejected.
 // Time: an argument. Errors: none. Threads: none.
@@ -44,6 +45,12 @@ class LinkTable {
   // cannot decode. Requires: `id` is 0 below version 4.
   void SetCluster(ClusterVersion version, ClusterId id);
 
+  // As `Replica::synced_writes` and `Replica::has_recorded_old_disk`.
+  void SetDisk(PersistSeq synced, bool has_recorded_old_disk);
+  // What to store for the next boot's `LinkOptions::met`, if it has changed: at once after a link has come up or gone down,
+  // and otherwise at most once a second.
+  std::optional<Lives> TakeLives(MonoTime now);
+
   void Enable(MonoTime now, LinkOutputs& out);
   // No effect if `peer` is unknown.
   void Reset(MonoTime now, NodeId peer, LinkOutputs& out);
@@ -56,8 +63,8 @@ class LinkTable {
   // What the host wants to send, as a frame; nullopt if its session is over or its receiver unknown.
   std::optional<BatchFrame> Pack(Outgoing outgoing) const;
 
-  // Whether this node's disk is an old copy, so that the node must stop: a member with this cluster's ID has seen a later
-  // boot of it. Without an ID, the sender of such a claim may belong to another cluster. It is then believed only if so many
+  // Whether this node must stop: a member with this cluster's ID has seen a later boot of it, and a recovery cannot help
+  // (link.h). Without an ID, the sender of such a claim may belong to another cluster. It is then believed only if so many
   // members make it that the rest are no majority.
   bool is_disk_outdated() const { return is_disk_outdated_; }
 
@@ -82,6 +89,9 @@ class LinkTable {
   NodeSet
       witnesses_;  // members that have claimed a later boot of this node, and have not linked since
   bool is_disk_outdated_ = false;
+  PersistSeq synced_;
+  bool has_recorded_old_disk_ = false;
+  MonoTime lives_due_at_;  // `options_.met` has those that were taken last
   std::map<NodeId, Link> links_;
   std::map<NodeId, Link> removed_;  // kept for their numbers
   MonoTime next_timer_ = kNever;

@@ -35,6 +35,8 @@ std::string PlaceOf(const LogKey& key) {
       return "time floor";
     case LogTag::kRemoved:
       return "removal mark";
+    case LogTag::kPastBoots:
+      return "past boots";
     case LogTag::kHardState:
       return absl::StrCat(NameOfGroup(key.group), ", hard state");
     case LogTag::kStart:
@@ -75,6 +77,7 @@ class ImageReader {
 
   absl::Status OnIdentity(std::string_view content);
   absl::Status OnBoot(std::string_view content);
+  absl::Status OnPastBoots(std::string_view content);
   absl::Status OnGroups(std::string_view content);
   absl::Status OnTimeFloor(std::string_view content);
   absl::Status OnHardState(const LogKey& key, std::string_view content);
@@ -95,6 +98,7 @@ class ImageReader {
 
   bool has_identity_ = false;
   bool has_boot_ = false;
+  std::optional<PersistSeq> writes_of_last_boot_;
   bool has_groups_ = false;
   std::uint32_t seed_ = kIdentitySeed;
   LogImage image_;
@@ -129,6 +133,8 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
     case LogTag::kRemoved:
       image_.recovered.is_removed = true;
       return content->empty() ? absl::OkStatus() : Loss("removal mark", "malformed");
+    case LogTag::kPastBoots:
+      return OnPastBoots(*content);
     case LogTag::kHardState:
       return OnHardState(*key, *content);
     case LogTag::kStart:
@@ -150,10 +156,10 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
 absl::Status ImageReader::OnIdentity(std::string_view content) {
   const std::optional<IdentityRow> row = DecodeIdentity(content);
   if (!row.has_value()) return Loss("identity", "malformed");
-  if (row->format < kStoreFormat || row->format > kVersion6LogFormat) {
+  if (row->format < kStoreFormat || row->format > kVersion7LogFormat) {
     return absl::FailedPreconditionError(absl::StrCat(
         "log store: format ", int{row->format}, " is not supported; this release reads formats ",
-        int{kStoreFormat}, " to ", int{kVersion6LogFormat}));
+        int{kStoreFormat}, " to ", int{kVersion7LogFormat}));
   }
   has_identity_ = true;
   image_.format = row->format;
@@ -165,8 +171,20 @@ absl::Status ImageReader::OnIdentity(std::string_view content) {
 absl::Status ImageReader::OnBoot(std::string_view content) {
   Decoder in(content);
   image_.recovered.last_boot = BootNumber(in.Varint());
+  if (image_.format >= kVersion7LogFormat && in.left() > 0)
+    writes_of_last_boot_ = PersistSeq(in.Varint());
   has_boot_ = true;
   return in.done() ? absl::OkStatus() : Loss("boot number", "malformed");
+}
+
+absl::Status ImageReader::OnPastBoots(std::string_view content) {
+  if (!writes_of_last_boot_) return Loss("boot number", "its count of writes is missing");
+  std::vector<Watermark>& boots = image_.recovered.past_boots;
+  Decoder in(content);
+  while (in.ok() && in.left() > 0)
+    boots.push_back({BootNumber(in.Varint()), PersistSeq(in.Varint())});
+  boots.push_back({image_.recovered.last_boot, *writes_of_last_boot_});
+  return in.done() ? absl::OkStatus() : Loss("past boots", "malformed");
 }
 
 absl::Status ImageReader::OnTimeFloor(std::string_view content) {
@@ -274,6 +292,8 @@ absl::Status ImageReader::CheckHeads() const {
         "start from it, because it may have forgotten votes and acknowledged writes");
   }
   if (!has_boot_) return Loss("boot number", "missing");
+  if (writes_of_last_boot_ && image_.recovered.past_boots.empty())
+    return Loss("past boots", "missing");
   if (!has_groups_) return Loss("list of groups", "missing");
   const auto missing = [this](LogTag tag, std::size_t have) {
     return Loss(PlaceOf(LogKey{tag, image_.recovered.groups[have].group, {}, {}}), "missing");

@@ -60,6 +60,7 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
   }
   LogStore store(kv, SeedOf(expected));
   store.last_boot_ = found.last_boot;
+  if (!found.past_boots.empty()) store.counted_seq_ = PersistSeq();
   store.format_ = store.stored_format_ = image->format;
   for (std::size_t i = 0; i < found.groups.size(); ++i) {
     const RecoveredGroup& group = found.groups[i];
@@ -116,6 +117,7 @@ absl::Status LogStore::Stage(PersistSeq seq, std::span<const LogRecord> records)
 absl::Status LogStore::Commit() {
   if (!failed_.ok()) return failed_;
   StageTails();
+  StageWriteCount();
   if (staged_.empty()) return absl::OkStatus();
   if (absl::Status status = kv_->Write(std::exchange(staged_, {})); !status.ok())
     return Fail(std::move(status));
@@ -137,6 +139,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
   return std::visit(
       Match{
           [this](const BootRecord& r) { return StageBoot(r), absl::OkStatus(); },
+          [this](const SetPastBoots& r) { return StagePastBoots(r), absl::OkStatus(); },
           [this](const SetTimeFloor& r) { return StageTimeFloor(r), absl::OkStatus(); },
           [this](const MarkRemoved&) { return StageRemoved(), absl::OkStatus(); },
           [this](const SetHardState& r) { return StageHardState(r), absl::OkStatus(); },
@@ -145,7 +148,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
           [this](const RepairEntries& r) { return StageRepair(r), absl::OkStatus(); },
           [this](const RepairOrigin& r) { return StageRepair(r), absl::OkStatus(); },
           [this](const DropPrefix& r) { return StageDropPrefix(r); },
-          [this](const ResetLog& r) { return StageReset(r), absl::OkStatus(); },
+          [this](const ResetLog& r) { return ResetLogTo(r), absl::OkStatus(); },
           [this](const AppendOrigin& r) { return StageAppendOrigin(r), absl::OkStatus(); },
           [this](const AdoptOrigin& r) { return StageAdoptOrigin(r), absl::OkStatus(); },
           [this](const DropOriginPrefix& r) { return StageDropOriginPrefix(r), absl::OkStatus(); },
@@ -161,6 +164,26 @@ void LogStore::StageBoot(const BootRecord& record) {
   PutSealed(StoreKey(LogTag::kBoot), EncodeBoot(record.boot));
 }
 
+void LogStore::StagePastBoots(const SetPastBoots& record) {
+  RaiseFormat(kClusterVersion7);
+  std::string content;
+  Encoder out(content);
+  for (const Watermark& boot : record.boots) {
+    out.Varint(boot.boot.value());
+    out.Varint(boot.writes.value());
+  }
+  PutSealed(StoreKey(LogTag::kPastBoots), std::move(content));
+  counted_seq_ = PersistSeq();
+}
+
+void LogStore::StageWriteCount() {
+  if (counted_seq_.value_or(last_seq_) == last_seq_) return;
+  counted_seq_ = last_seq_;
+  std::string content = EncodeBoot(last_boot_);
+  Encoder(content).Varint(last_seq_.value());
+  PutSealed(StoreKey(LogTag::kBoot), std::move(content));
+}
+
 void LogStore::StageIdentity(const Identity& identity) {
   const std::string key = StoreKey(LogTag::kIdentity);
   staged_.push_back(KvPut{key, Seal(key, EncodeIdentity(identity, format_), kIdentitySeed)});
@@ -171,7 +194,8 @@ void LogStore::RaiseFormat(ClusterVersion version) {
   if (version >= kClusterVersion2) format_ = std::max(format_, kVersion2LogFormat);
   if (version >= kClusterVersion4) format_ = std::max(format_, kVersion4LogFormat);
   if (version >= kClusterVersion5) format_ = std::max(format_, kVersion5LogFormat);
-  if (version >= kClusterVersion6) format_ = kVersion6LogFormat;
+  if (version >= kClusterVersion6) format_ = std::max(format_, kVersion6LogFormat);
+  if (version >= kClusterVersion7) format_ = kVersion7LogFormat;
 }
 
 void LogStore::StageTimeFloor(const SetTimeFloor& record) {
@@ -283,6 +307,15 @@ absl::Status LogStore::StageOtherGeneration(const DropPrefix& record) {
   state.outline = before.outline;
   state.outline.Keep(state.start, state.last);
   return absl::OkStatus();
+}
+
+void LogStore::ResetLogTo(const ResetLog& record) {
+  StageReset(record);
+  // The snapshot of a majority that has lost entries may be behind what this node has acted on.
+  Index& acted = StateOf(record.group).origins.acted;
+  if (acted <= record.start.entry.index) return;
+  acted = record.start.entry.index;
+  MarkOriginsMoved(record.group);
 }
 
 void LogStore::StageReset(const ResetLog& record) {

@@ -95,6 +95,8 @@ class LogStore {
 
   absl::Status StageRecord(const LogRecord& record);
   void StageBoot(const BootRecord& record);
+  void StagePastBoots(const SetPastBoots& record);
+  void StageWriteCount();
   // The content needs this cluster version.
   void RaiseFormat(ClusterVersion version);
   void StageTimeFloor(const SetTimeFloor& record);
@@ -107,6 +109,7 @@ class LogStore {
   void StageRepair(const RepairOrigin& record);
   absl::Status StageDropPrefix(const DropPrefix& record);
   absl::Status StageOtherGeneration(const DropPrefix& record);
+  void ResetLogTo(const ResetLog& record);
   void StageReset(const ResetLog& record);
   OriginRow& OriginOf(GroupId group, std::uint32_t era, OriginId origin);
   void StageAppendOrigin(const AppendOrigin& record);
@@ -137,6 +140,7 @@ class LogStore {
   std::uint8_t format_ = kStoreFormat;         // that the content needs
   std::uint8_t stored_format_ = kStoreFormat;  // that the identity row names
   PersistSeq last_seq_;
+  std::optional<PersistSeq> counted_seq_;  // that the boot row has; nullopt: it has no count
   std::map<GroupId, GroupState> groups_;
   std::vector<GroupId> moved_;  // groups whose tail the staged batch changes
   std::vector<GroupId> moved_origins_;

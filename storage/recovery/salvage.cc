@@ -252,9 +252,17 @@ class SalvagedNode {
 
   // The last configuration may not be committed, so the one before it counts too.
   void NoteAbsent(const MergedLog& log, const KvMeta& meta) {
+    // A directory that is recovering from an old copy may lack what its node has acknowledged.
+    const auto is_whole = [&](const Survivor& one) {
+      return std::ranges::none_of(one.node.groups, [&](const RecoveredGroup& group) {
+        return group.hard.is_recovering &&
+               (group.group == log.best().group || group.group == kSystemGroup);
+      });
+    };
     const auto is_absent = [&](NodeId node) {
-      return std::ranges::none_of(
-          survivors_, [&](const Survivor& one) { return one.node.identity.node == node; });
+      return std::ranges::none_of(survivors_, [&](const Survivor& one) {
+        return one.node.identity.node == node && is_whole(one);
+      });
     };
     for (const Index at : {log.committed(), log.last()}) {
       const Configuration& members = ConfigurationInLog(log.best(), at);

@@ -213,6 +213,7 @@ class FakeLog final : public LogPort {
                 [&](const BootRecord& r) { image.boot = r.boot; },
                 [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
                 [&](const MarkRemoved&) { image.is_removed = true; },
+                [](const SetPastBoots&) {},  // only links read them
                 [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
                 [&](const TruncateSuffix& r) {
                   auto& entries = image.groups[r.group].entries;

@@ -40,6 +40,7 @@ engine_tests = [
   'mode_switch_test',
   'absence_test',
   'mode_test',
+  'raft_recovery_test',
   'options_test',
   'origin_log_test',
   'push_window_step_test',

@@ -238,5 +238,35 @@ TEST(PublishedVectors, VoteOfTwoMajorities) {
   ExpectVotes(kJointVote);
 }
 
+TEST(RecoveringVoters, AQuorumIsAMajorityWithoutThemOrAllVoters) {
+  constexpr unsigned kSets = 1U << 5;
+  for (unsigned voters = 1; voters < kSets; ++voters) {
+    const Configuration configuration = ConfigurationOf(SetOf(voters));
+    for (unsigned recovering = 0; recovering < kSets; ++recovering) {
+      const auto is_quorum = [&](unsigned nodes) {
+        return 2 * std::popcount(nodes & voters & ~recovering) > std::popcount(voters) ||
+               (nodes & voters) == voters;
+      };
+      for (unsigned yes = 0; yes < kSets; ++yes) {
+        const auto has = [](unsigned set, NodeId node) {
+          return (set >> (node.value() - 1) & 1U) != 0;
+        };
+        const auto reached = [&](NodeId node) { return Index(has(yes, node) ? 9 : 4); };
+        ASSERT_EQ(CommittedIndex(configuration, reached, SetOf(recovering)),
+                  Index(is_quorum(yes) ? 9 : 4));
+        for (const unsigned no : {0U, 1U & ~yes, 6U & ~yes, ~yes}) {
+          const auto ballot = [&](NodeId node) {
+            return has(yes, node) ? Ballot::kYes : has(no, node) ? Ballot::kNo : Ballot::kMissing;
+          };
+          const VoteResult expected = is_quorum(yes)   ? VoteResult::kWon
+                                      : is_quorum(~no) ? VoteResult::kPending
+                                                       : VoteResult::kLost;
+          ASSERT_EQ(Tally(configuration, ballot, SetOf(recovering)), expected);
+        }
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quorate::quorum_test

@@ -131,6 +131,7 @@ inline VoteReply AnyVoteReply() {
   VoteReply reply{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote), Any<Term>(),
                   Any<Campaign>()};
   reply.granted = AnyFlag();
+  reply.is_recovering = AnyFlag();
   if (!reply.granted) reply.reason = AnyEnum(DropReason::kStaleTerm, DropReason::kMalformed);
   return reply;
 }
@@ -144,8 +145,8 @@ inline AppendRequest AnyAppendRequest() {
 inline Heartbeat AnyHeartbeat() {
   Heartbeat heartbeat;
   for (std::size_t left = AnySize(4); left > 0; --left) {
-    heartbeat.items.push_back(
-        {Any<GroupId>(), Any<Term>(), Any<ReadCounter>(), AnyEntryId(), AnyFlag()});
+    heartbeat.items.push_back({Any<GroupId>(), Any<Term>(), Any<ReadCounter>(), AnyEntryId(),
+                               AnyFlag(), AnyFlag(), AnyFlag()});
   }
   heartbeat.asleep = AnyU64();
   return heartbeat;
@@ -154,7 +155,8 @@ inline Heartbeat AnyHeartbeat() {
 inline HeartbeatReply AnyHeartbeatReply() {
   HeartbeatReply reply;
   for (std::size_t left = AnySize(4); left > 0; --left) {
-    reply.items.push_back({Any<GroupId>(), Any<Term>(), Any<ReadCounter>(), AnyFlag(), AnyFlag()});
+    reply.items.push_back({Any<GroupId>(), Any<Term>(), Any<ReadCounter>(), AnyFlag(), AnyFlag(),
+                           AnyFlag(), AnyFlag()});
   }
   reply.asleep = AnyU64();
   reply.agrees = AnyFlag();
@@ -271,8 +273,9 @@ inline Message MessageOfKind(std::size_t kind) {
     case 2:
       return AnyAppendRequest();
     case 3:
-      return AppendReply{Any<Term>(), AnyEnum(AppendVerdict::kAccepted, AppendVerdict::kNoSpace),
-                         Any<Index>(), Any<Index>(), AnyEntryId()};
+      return AppendReply{Any<Term>(),  AnyEnum(AppendVerdict::kAccepted, AppendVerdict::kNoSpace),
+                         Any<Index>(), Any<Index>(),
+                         AnyEntryId(), AnyFlag()};
     case 4:
       return CommitNotice{Any<Term>(), AnyEntryId()};
     case 5:
@@ -282,9 +285,9 @@ inline Message MessageOfKind(std::size_t kind) {
     case 7:
       return AnySnapshotChunk();
     case 8:
-      return SnapshotReply{Any<Term>(), AnySnapshotName(),
-                           AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kNeeds), AnyU64(),
-                           Any<Index>()};
+      return SnapshotReply{
+          Any<Term>(), AnySnapshotName(), AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kNeeds),
+          AnyU64(),    Any<Index>(),      AnyFlag()};
     case 9:
       return TimeoutNow{Any<Term>()};
     case 10:
@@ -393,9 +396,11 @@ inline rc::Gen<Frame> Frames() {
         hello.seen_after = Any<BootNumber>();
       }
       if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = Any<ClusterId>();
+      if (hello.protocol >= kProtocolWithWatermarks)
+        hello.heard = {Any<BootNumber>(), Any<PersistSeq>()};
       return hello;
     }
-    BatchFrame batch{Any<NodeId>(), Any<NodeId>(), AnyConn(), AnyConn(), {}};
+    BatchFrame batch{Any<NodeId>(), Any<NodeId>(), AnyConn(), AnyConn(), {}, Any<PersistSeq>()};
     for (std::size_t left = AnySize(5); left > 0; --left) batch.messages.push_back(*PeerMessages());
     return batch;
   });

@@ -77,6 +77,7 @@ class Side {
                        std::to_string(frame.session.value());
               },
               [](const SayHello& say) { return quorate::Render(quorate::Frame(say.frame)); },
+              [](const OldDisk&) { return std::string("old disk"); },
               [](const FrameRejected& rejected) {
                 return std::string("rejected ") + NameOf(rejected.reason);
               },

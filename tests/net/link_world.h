@@ -208,6 +208,7 @@ class LinkWorld {
                      [&](const LinkDown& down) { OnDown(s, down); },
                      [&](const FrameReceived& frame) { OnReceived(s, frame); },
                      [&](const SayHello& say) { OnSay(s, say); },
+                     [](const OldDisk&) { UNREACHABLE("these links speak protocol 2"); },
                      [&](const FrameRejected& rejected) {
                        ++reached_.rejected[static_cast<std::size_t>(rejected.reason)];
                      },

@@ -5,6 +5,7 @@ net_tests = [
   'link_property_test',
   'link_table_test',
   'link_test',
+  'old_disk_link_test',
   'resp_test',
   'send_queue_test',
   'tls_test',

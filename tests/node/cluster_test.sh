@@ -113,19 +113,19 @@ for one in 1 2; do
   expect 0 "and node $one answers" at $one get key1; says out value1
 done
 
-# ---- a disk that is put back is refused: it has forgotten what it promised
+# ---- a disk that is put back is noticed, and its node recovers
 expect 0 down "$quorate" dev down
 cp -r quorate-dev/node1 old1
 expect 0 'up once more' "$quorate" dev up --port $port
 expect 0 'write' "$quorate" put a 3
 expect 0 down "$quorate" dev kill 1
 rm -r quorate-dev/node1 && mv old1 quorate-dev/node1
-expect 69 'put back' "$quorate" dev up --port $port; says err 'node 1 has exited'
-says quorate-dev/node1.log 'the data directory is an old copy'
-expect 65 'stays out' timeout 30 "$node" run --node 1 --members 1=127.0.0.1:17101 --cluster dev --data quorate-dev/node1
-expect 0 'the others go on' at 2 put a 2
+expect 0 'put back' "$quorate" dev up --port $port
+expect 0 'it has the write' at 1 get a; says out 3
+says quorate-dev/node1.log node.old_disk
 
-# ---- nor may a wiped one begin anew under its old number
+# ---- a wiped one may not begin anew under its old number
+expect 0 down "$quorate" dev kill 1
 rm -r quorate-dev/node1
 expect 0 'begun anew' "$node" init --cluster dev --node 1 --members $all --data quorate-dev/node1
 expect 69 'wiped' "$quorate" dev up --port $port; says err 'node 1 has exited'

@@ -67,7 +67,7 @@ CALLS = {
         'wal': 'open create resize remove stat close',
         'lock': 'create lock',
         'limits': 'open read stat',
-        'lives': 'open create read write rename stat close',
+        'lives': 'open create read write sync rename stat close',
         'members': 'stat',
         'marker': 'stat',
         'datadir': 'open sync stat close',

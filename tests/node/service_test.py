@@ -173,8 +173,9 @@ class ServiceTest(unittest.TestCase):
         put_back(2)
         self.quorate('dev', 'restart', 1)
         self.quorate('dev', 'restart', 3)
-        self.ends(DAMAGED, 'run', *self.settings(2, 3, 'quorate-dev/node2'), '--cluster', 'dev')
-        self.assertIn('old copy', self.ends(DAMAGED, 'check', 'quorate-dev/node2'))
+        self.quorate('dev', 'restart', 2)
+        wait_until(lambda: ask(PLACES[2], 'GET', 'a') == '$5\r\nlater\r\n', 'it has recovered')
+        self.assertIn('node.old_disk', (cluster / 'node2.log').read_text())
         self.quorate('dev', 'down')
         # All of one moment.
         put_back(1, 2, 3)

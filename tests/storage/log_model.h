@@ -46,6 +46,7 @@ class LogModel {
     std::visit(Match{[this](const BootRecord& r) { boot_ = r.boot; },
                      [](const SetTimeFloor&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const MarkRemoved&) { UNREACHABLE("the model writes format 2 only"); },
+                     [](const SetPastBoots&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const AdoptOrigin&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const RepairEntries&) {}, [](const RepairOrigin&) {},
                      [this](const SetHardState& r) { groups_[r.group].hard = r.state; },

@@ -311,7 +311,8 @@ TEST_F(Recovery, TheLogTakesFormat3WithTheFirstThingOfClusterVersion2) {
 TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt) {
   for (const auto& [version, format] :
        {std::pair(kClusterVersion3, 3), std::pair(kClusterVersion4, 4),
-        std::pair(kClusterVersion5, 5), std::pair(kClusterVersion6, 6)}) {
+        std::pair(kClusterVersion5, 5), std::pair(kClusterVersion6, 6),
+        std::pair(kClusterVersion7, 7)}) {
     Catalogue raised = Catalogue::Bootstrap(TestMembers());
     raised.RaiseVersion(EncodeClusterVersion(version));
     LogStart snapshot = StartAt(2, 5, 0);
@@ -328,6 +329,41 @@ TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt)
       }
     }
   }
+}
+
+TEST_F(Recovery, TheLogCountsTheWritesOfABootOnceItHasThePastBoots) {
+  MemKv kv;
+  ASSERT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
+  const auto recovered = [&] { return LogStore::Open(kv, TestIdentity()).value().recovered(); };
+  const auto write = [](LogStore& store, std::vector<LogRecord> records) {
+    EXPECT_TRUE(store.Append(Next(store.last_staged()), records).ok());
+  };
+  const auto at = [](std::uint64_t boot, std::uint64_t writes) {
+    return Watermark{BootNumber(boot), PersistSeq(writes)};
+  };
+  const HardState recovering{Term(2), NodeId(0xffffffff), true};
+
+  LogStore first = LogStore::Open(kv, TestIdentity()).value();
+  write(first, {BootRecord{BootNumber(5)}});
+  EXPECT_TRUE(recovered().past_boots.empty());
+  write(first, {SetPastBoots{}});
+  write(first, {SetHardState{kSystemGroup, recovering}});
+  EXPECT_EQ(recovered().past_boots, std::vector{at(5, 3)});
+  EXPECT_EQ(recovered().groups.back().hard, recovering);
+  EXPECT_EQ(kv.Get(StoreKey(LogTag::kIdentity)).value()->front(), 7);
+
+  LogStore second = LogStore::Open(kv, TestIdentity()).value();
+  ASSERT_TRUE(second.Commit().ok());  // as a read does
+  EXPECT_EQ(recovered().past_boots, std::vector{at(5, 3)});
+  write(second, {BootRecord{BootNumber(9)}, SetPastBoots{{at(5, 3)}}});
+  write(second, {SetTimeFloor{77}});
+  EXPECT_EQ(recovered().past_boots, (std::vector{at(5, 3), at(9, 2)}));
+
+  MemKv copy;  // for a forced cluster, which no peer has heard
+  ASSERT_TRUE(LogStore::Open(kv, TestIdentity()).value().CopyTo(copy, TestIdentity(), {}).ok());
+  EXPECT_TRUE(LogStore::Open(copy, TestIdentity()).value().recovered().past_boots.empty());
+  ASSERT_TRUE(kv.Write({KvDelete{StoreKey(LogTag::kPastBoots)}}).ok());
+  EXPECT_TRUE(absl::IsDataLoss(LogStore::Open(kv, TestIdentity()).status()));
 }
 
 }  // namespace

@@ -1,0 +1,165 @@
+// A node that returns with an old copy of its disk: docs/internals/old-disks.md. The test takes the links' part, and tells
+// the node that its disk is old.
+#include <gtest/gtest.h>
+
+#include <string>
+#include <string_view>
+
+#include "tests/cluster/cluster.h"
+
+namespace quorate::raft_recovery_test {
+namespace {
+
+constexpr NodeId kA{1};
+constexpr NodeId kB{2};
+constexpr NodeId kC{3};
+
+class OldDiskRecovery : public testing::Test {
+ protected:
+  OldDiskRecovery() {
+    cluster_.Run(Seconds(3));
+    for (const GroupId group : {kDefaultNamespace, kSystemGroup}) {
+      cluster_.Feed(cluster_.LeaderOf(group), TransferLeadership{group, kA});
+      cluster_.Run(Seconds(1));
+    }
+  }
+
+  bool IsDone(RequestId request) {
+    cluster_.Run(Seconds(3));
+    const Cluster::Answer* const answer = cluster_.AnswerTo(request);
+    return answer != nullptr && answer->outcome.kind == OutcomeKind::kDone;
+  }
+  bool Put(NodeId node) { return IsDone(cluster_.AskPut(node, "k", std::to_string(++puts_))); }
+  void Restore(NodeId node, const Cluster::Disk& disk) {
+    cluster_.RestoreDisk(node, disk);
+    cluster_.Boot(node);
+    cluster_.Feed(node, OldDisk{kB, {}});
+  }
+  std::vector<AlarmCase> CasesOf(NodeId node, std::string_view name) {
+    const Host& host = *cluster_.host(node);
+    for (const Alarm& alarm : host.health().Alarms(host.replica(), cluster_.NowAt(node), {})) {
+      if (alarm.name == name) return alarm.cases;
+    }
+    ADD_FAILURE() << "no alarm " << name;
+    return {};
+  }
+  bool IsRecovering(NodeId node) {
+    return std::ranges::any_of(cluster_.host(node)->replica().groups(),
+                               [](const auto& one) { return one.second.is_recovering(); });
+  }
+
+  Cluster cluster_{3};
+  int puts_ = 0;
+};
+
+TEST_F(OldDiskRecovery, ALaggingPeerAndARecoveringNodeWaitForTheThirdThroughARestart) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  cluster_.Isolate(kB);
+  ASSERT_TRUE(Put(kA));
+  const EntryId acknowledged = cluster_.raft(kA).log().last();
+  cluster_.Crash(kA);
+  cluster_.Heal();
+  Restore(kC, copy);
+  EXPECT_FALSE(Put(kB));
+  cluster_.Restart(kC);
+  EXPECT_FALSE(Put(kC));
+  EXPECT_EQ(cluster_.LeaderOf(), NodeId());
+  ASSERT_EQ(CasesOf(kC, "old_disk").size(), 1U);
+  EXPECT_EQ(CasesOf(kC, "old_disk").front().effects, unsigned{kWeakensQuorum});
+
+  cluster_.Boot(kA);
+  EXPECT_TRUE(Put(kB));
+  EXPECT_FALSE(IsRecovering(kC));
+  for (const NodeId node : {kA, kB, kC}) {
+    EXPECT_TRUE(cluster_.raft(node).log().Holds(acknowledged));
+    EXPECT_TRUE(CasesOf(node, "writes_may_be_missing").empty());
+  }
+  cluster_.Crash(kA);
+  EXPECT_TRUE(Put(kB)) << "the recovered node counts again";
+}
+
+TEST_F(OldDiskRecovery, ALeaderCommitsAndReadsNothingWithARecoveringNodeAlone) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  ASSERT_TRUE(Put(kA));
+  cluster_.Isolate(kB);
+  const Index commit = cluster_.raft(kA).commit();
+  Restore(kC, copy);
+  const RequestId read = cluster_.AskGet(kA, "k");
+  EXPECT_FALSE(Put(kA));
+  EXPECT_FALSE(IsDone(read));
+  EXPECT_EQ(cluster_.raft(kA).commit(), commit);
+  EXPECT_TRUE(cluster_.raft(kC).is_recovering()) << "although it has caught up";
+  EXPECT_FALSE(cluster_.raft(kA).leads());
+}
+
+TEST_F(OldDiskRecovery, ItsRecordIsDurableBeforeLinksMayComeUp) {
+  cluster_.Restart(kC);
+  cluster_.Feed(kC, OldDisk{kB, {}});
+  EXPECT_FALSE(cluster_.host(kC)->replica().has_recorded_old_disk());
+  cluster_.Sync(kC);
+  EXPECT_TRUE(cluster_.host(kC)->replica().has_recorded_old_disk());
+}
+
+TEST_F(OldDiskRecovery, ANamespaceThatTheCopyLacksStartsAsRecovering) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  ASSERT_TRUE(IsDone(cluster_.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+                                  EncodeCatalogueCommand(CreateNamespace{"new", Mode::kStrong}))));
+  Restore(kC, copy);
+  const GroupMap& groups = cluster_.host(kC)->replica().groups();
+  for (int steps = 0; steps < 1000 && groups.size() == 2; ++steps) {
+    if (!cluster_.Deliver(0) && !cluster_.Sync(kA) && !cluster_.Sync(kB) && !cluster_.Sync(kC) &&
+        !cluster_.Work(kC))
+      cluster_.Pass(Milliseconds(10));
+  }
+  ASSERT_EQ(groups.size(), 3U);
+  EXPECT_TRUE(std::next(groups.begin())->second.is_recovering());
+  cluster_.Run(Seconds(3));
+  EXPECT_FALSE(IsRecovering(kC));
+}
+
+TEST_F(OldDiskRecovery, AMajorityOfOldDisksServesWithAllVotersAndRaisesTheAlarm) {
+  const Cluster::Disk of_b = cluster_.CopyDisk(kB);
+  const Cluster::Disk of_c = cluster_.CopyDisk(kC);
+  ASSERT_TRUE(Put(kA));
+  const EntryId acknowledged = cluster_.raft(kA).log().last();
+  cluster_.Crash(kA);
+  cluster_.Crash(kC);
+  Restore(kB, of_b);
+  Restore(kC, of_c);
+  EXPECT_FALSE(Put(kB));
+  cluster_.Boot(kA);
+  EXPECT_TRUE(Put(kB));
+  EXPECT_FALSE(IsRecovering(kB) || IsRecovering(kC));
+  EXPECT_TRUE(cluster_.raft(kC).log().Holds(acknowledged));
+  EXPECT_FALSE(CasesOf(kA, "writes_may_be_missing").empty());
+}
+
+TEST_F(OldDiskRecovery, ALateNoticeRaisesTheAlarmAndBlocksNothing) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  cluster_.Crash(kA);
+  cluster_.RestoreDisk(kC, copy);
+  cluster_.Boot(kC);
+  ASSERT_TRUE(Put(kB));
+  cluster_.Feed(kC, OldDisk{kA, {}});
+  EXPECT_TRUE(Put(kB));
+  EXPECT_FALSE(CasesOf(kC, "writes_may_be_missing").empty());
+}
+
+TEST_F(OldDiskRecovery, ARecoveringNodeNeverSaysThatItLacksAnEntry) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  ASSERT_TRUE(Put(kA));
+  const EntryId last = cluster_.raft(kA).log().last();
+  cluster_.Crash(kB);
+  Restore(kC, copy);
+  cluster_.Sync(kC);
+  const LinkSession session = cluster_.host(kC)->replica().peers().SessionOf(kA);
+  const RepairRequest request{
+      {.era = 0, .origin = {}, .number = last.index.value(), .term = last.term}};
+  cluster_.Feed(kC, FrameReceived{kA, session, {{kDefaultNamespace, request}}});
+  const auto* const reply = std::get_if<RepairReply>(&cluster_.packets().back().message.message);
+  ASSERT_NE(reply, nullptr);
+  EXPECT_EQ(reply->verdict, RepairVerdict::kDamaged);
+}
+
+}  // namespace
+}  // namespace quorate::raft_recovery_test

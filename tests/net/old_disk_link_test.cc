@@ -1,0 +1,144 @@
+// How a link notices that its node runs on an old copy of its disk.
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "net/peer/link_table.h"
+
+namespace quorate::old_disk_link_test {
+namespace {
+
+constexpr NodeId kNode{1};
+constexpr NodeId kPeer{2};
+constexpr MonoTime kStart{1'000'000'000};
+
+Watermark At(std::uint64_t boot, std::uint64_t writes) {
+  return {BootNumber(boot), PersistSeq(writes)};
+}
+
+class OldDiskLink : public testing::Test {
+ protected:
+  static LinkTable Boot(NodeId self, std::uint64_t boot, const LinkOptions& options,
+                        ClusterVersion version = kClusterVersion7) {
+    LinkTable table({99, self, Incarnation(1)}, BootNumber(boot), options);
+    table.SetCluster(version, ClusterId(5));
+    LinkOutputs out;
+    table.AddPeer(kStart, self == kNode ? kPeer : kNode, out);
+    table.Enable(kStart, out);
+    return table;
+  }
+  // Returns whether the node has reported an old disk.
+  bool BootNode(std::uint64_t boot, const std::vector<Watermark>& past_boots) {
+    node_ = Boot(kNode, boot, {.last_boot = past_boots.back().boot, .past_boots = past_boots});
+    return Meet();
+  }
+  bool Meet() {
+    bool is_old = false;
+    for (std::deque<HelloFrame> wire{node_.link(kPeer)->Hello()}; !wire.empty(); wire.pop_front()) {
+      LinkOutputs out;
+      (wire.front().to == kNode ? node_ : peer_).OnFrame(kStart, wire.front(), out);
+      for (const LinkOutput& output : out) {
+        if (const auto* say = std::get_if<SayHello>(&output)) wire.push_back(say->frame);
+        is_old = is_old || std::holds_alternative<OldDisk>(output);
+      }
+    }
+    return is_old;
+  }
+  void Announce(std::uint64_t writes) {
+    node_.SetDisk(PersistSeq(writes), false);
+    LinkOutputs out;
+    peer_.OnFrame(kStart, *node_.Pack({kPeer, node_.link(kPeer)->session(), {}}), out);
+  }
+  bool IsUp() const { return node_.link(kPeer)->up(); }
+
+  // The peer has heard 7 writes of boot 20.
+  OldDiskLink() {
+    BootNode(20, {At(10, 50)});
+    Announce(7);
+  }
+
+  LinkTable peer_ = Boot(kPeer, 1, {});
+  LinkTable node_ = Boot(kNode, 1, {});
+};
+
+TEST_F(OldDiskLink, ADiskIsOldExactlyIfItLacksWhatThePeerHasHeard) {
+  const std::vector<std::pair<std::vector<Watermark>, bool>> disks = {
+      {{At(10, 50), At(20, 7)}, false},
+      {{At(10, 50), At(20, 9)}, false},
+      {{At(10, 50), At(20, 7), At(21, 1), At(22, 1)}, false},
+      {{At(21, 1), At(22, 1)}, false},  // the span has moved on
+      {{At(10, 50), At(20, 6)}, true},
+      {{At(10, 50), At(20, 6), At(21, 900), At(22, 900)}, true},
+      {{At(10, 50)}, true},
+      {{At(10, 50), At(21, 900)}, true},
+      {{At(20, 0)}, true},  // from before version 7
+      {{At(22, 0)}, true}};
+  const LinkTable heard = peer_;
+  for (std::size_t i = 0; i < disks.size(); ++i) {
+    peer_ = heard;
+    EXPECT_EQ(BootNode(30, disks[i].first), disks[i].second) << i;
+    EXPECT_EQ(IsUp(), !disks[i].second) << i;
+    EXPECT_FALSE(node_.is_disk_outdated()) << i;
+  }
+}
+
+TEST_F(OldDiskLink, TheLinkComesUpOnceTheRecoveryIsDurable) {
+  ASSERT_TRUE(BootNode(30, {At(20, 6)}));
+  node_.SetDisk(PersistSeq(2), true);
+  EXPECT_FALSE(Meet());
+  EXPECT_TRUE(IsUp());
+}
+
+TEST_F(OldDiskLink, ACrashBeforeThatLosesNoEvidenceAndNorDoesARestartOfThePeer) {
+  ASSERT_TRUE(BootNode(30, {At(20, 6)}));
+  peer_ = Boot(kPeer, 2, {.met = peer_.TakeLives(kStart).value()});
+  EXPECT_TRUE(BootNode(31, {At(20, 6), At(30, 1)}));
+}
+
+TEST_F(OldDiskLink, ABatchDoesNotStandInForTheHelloThatWouldShowIt) {
+  HelloFrame stale = peer_.link(kNode)->Hello();
+  stale.heard = At(20, 6);
+  node_ = Boot(kNode, 30, {.last_boot = BootNumber(20), .past_boots = {At(20, 6)}});
+  LinkOutputs lost;
+  node_.OnFrame(kStart, stale, lost);
+  peer_.OnFrame(kStart, node_.link(kPeer)->Hello(), lost);
+  node_.OnFrame(kStart, peer_.Pack({kNode, peer_.link(kNode)->session(), {}}).value(), lost);
+  EXPECT_FALSE(IsUp());
+  EXPECT_TRUE(Meet());
+}
+
+TEST_F(OldDiskLink, WatermarksAreStoredOnceASecondAndWhenTheLinkBreaks) {
+  EXPECT_EQ(peer_.TakeLives(kStart).value().at(kNode).heard, At(20, 7));
+  Announce(8);
+  EXPECT_FALSE(peer_.TakeLives(kStart + Milliseconds(999)));
+  EXPECT_EQ(peer_.TakeLives(kStart + Seconds(1)).value().at(kNode).heard, At(20, 8));
+  EXPECT_FALSE(peer_.TakeLives(kStart + Seconds(2))) << "nothing has changed";
+  Announce(9);
+  LinkOutputs out;
+  peer_.Reset(kStart + Seconds(2), kNode, out);
+  EXPECT_EQ(peer_.TakeLives(kStart + Seconds(2)).value().at(kNode).heard, At(20, 9));
+}
+
+TEST_F(OldDiskLink, ACopyYieldsToAnOriginalThatStaysConnected) {
+  node_ = Boot(kNode, 30, {.last_boot = BootNumber(10), .past_boots = {At(10, 50)}});
+  node_.SetDisk(PersistSeq(2), true);
+  for (int second = 0; second <= 10; ++second) {
+    EXPECT_FALSE(node_.is_disk_outdated()) << second;
+    LinkOutputs out;
+    node_.OnFrame(kStart + Seconds(second), peer_.link(kNode)->Hello(), out);
+  }
+  EXPECT_TRUE(node_.is_disk_outdated());
+}
+
+TEST_F(OldDiskLink, BelowVersion7AnEarlierBootStillStopsTheNode) {
+  peer_ = Boot(kPeer, 2, {.met = peer_.TakeLives(kStart).value()}, kClusterVersion6);
+  node_ = Boot(kNode, 30, {.last_boot = BootNumber(10)}, kClusterVersion6);
+  LinkOutputs out;
+  node_.OnFrame(kStart, peer_.link(kNode)->Hello(), out);
+  EXPECT_TRUE(node_.is_disk_outdated());
+}
+
+}  // namespace
+}  // namespace quorate::old_disk_link_test

@@ -1,0 +1,213 @@
+#!/usr/bin/env python3
+"""Real nodes that return from snapshots of their disks.
+
+usage: old_disk_test.py QUORATE QUORATE_NODE
+"""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import unittest
+import urllib.request
+
+import common
+from common import wait_until
+from local_cluster import Cluster
+
+QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
+PORT = int(os.environ.get('PORT', '18400'))
+ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
+
+
+class OldDiskTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(common.memory_directory()))
+        self.cluster = self.enterContext(Cluster(self.folder, PORT, allow_faults=True, balance_leaders=False))
+        self.cluster.create(NODE)
+        self.cluster.wait_for_latest_version()
+        self.run_on(1, 'SET', 'first', 1)
+
+    def run_on(self, node, *words):
+        with self.cluster.client(node) as client:
+            return client.retry(*words)
+
+    def quorate(self, *words):
+        places = ','.join(map(self.cluster.place, self.cluster.ids))
+        return subprocess.run([QUORATE, *map(str, words), '--at', places], text=True, capture_output=True, check=False)
+
+    def has_alarm(self, node, name):
+        with urllib.request.urlopen(f'http://127.0.0.1:{PORT + 20 + node}/metrics', timeout=30) as page:
+            return f'quorate_alarm{{alarm="{name}"}} 1' in page.read().decode()
+
+    def heard(self, peer, node):
+        """The watermark of `node` in the file of `peer`."""
+        with contextlib.suppress(FileNotFoundError):
+            for words in map(str.split, (self.cluster.data(peer) / 'lives').read_text().splitlines()):
+                if words[:2] == ['heard', str(node)]:
+                    return int(words[2]), int(words[3])
+        return 0, 0
+
+    def snapshot(self, node):
+        process = self.cluster.processes[node]
+        process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+        shutil.copytree(self.cluster.data(node), self.folder / f'copy{node}')
+        process.send_signal(signal.SIGCONT)
+
+    def write_until_heard(self, peer, node):
+        """The first two counts may be from before the call."""
+        for _ in range(3):
+            before = self.heard(peer, node)
+            wait_until(lambda: self.run_on(node, 'INCR', 'filler') and self.heard(peer, node) > before, f'node {peer} has stored a count')
+
+    def restore(self, *nodes):
+        for node in nodes:
+            shutil.rmtree(self.cluster.data(node))
+            shutil.move(self.folder / f'copy{node}', self.cluster.data(node))
+
+    def write_without_node_2(self):
+        with self.cluster.client(1) as one, self.cluster.client(3) as three:
+            for client in (one, three):
+                self.assertEqual(client('CLUSTER.CUT', 2), 'OK')
+        for key in [*ACKNOWLEDGED, 'lock']:
+            self.run_on(1, 'SET', key, 'first')
+
+    def expect_a_pause(self):
+        """Node 3 is recovering, and node 1 is down."""
+        wait_until(lambda: self.has_alarm(3, 'old_disk'), 'node 3 raises the alarm')
+        with self.cluster.client(2) as client:
+            wait_until(lambda: self.assertNotEqual(client('SET', 'lock', 'second', 'NX'), 'OK') or self.has_alarm(2, 'no_leader'),
+                       'node 2 has no leader')
+        health = self.quorate('health')
+        self.assertNotEqual(health.returncode, 0)
+        self.assertIn('old_disk', health.stdout)
+
+    def expect_all_writes(self):
+        for node in self.cluster.ids:
+            self.assertEqual(self.run_on(node, 'MGET', 'lock', *ACKNOWLEDGED), [b'first'] * 21)
+        wait_until(lambda: self.quorate('health', '--safe-to-stop', 1).returncode == 0, 'node 3 counts again')
+        self.assertFalse(any(self.has_alarm(node, 'writes_may_be_missing') for node in self.cluster.ids))
+        self.cluster.kill(1)
+        self.run_on(3, 'SET', 'last', 1)
+
+    def lose_the_leader_and_restore_node_3(self):
+        self.snapshot(3)
+        self.write_until_heard(2, 3)
+        self.write_without_node_2()
+        self.cluster.kill(1, 3)
+        self.restore(3)
+        self.cluster.start(NODE, 3)
+
+    def test_a_lagging_peer_and_a_dead_leader(self):
+        self.lose_the_leader_and_restore_node_3()
+        self.expect_a_pause()
+        self.cluster.start(NODE, 1)
+        self.expect_all_writes()
+
+    def test_a_copy_of_an_earlier_boot_restarts_before_it_meets_a_restarted_peer(self):
+        self.snapshot(3)
+        self.cluster.stop(3)
+        self.cluster.start(NODE, 3)
+        self.write_until_heard(2, 3)
+        self.write_without_node_2()
+        self.cluster.kill()
+        self.restore(3)
+        for _ in range(2):
+            self.cluster.start(NODE, 3)
+            self.run_on(3, 'PING')
+            self.cluster.stop(3)
+        self.cluster.start(NODE, 2, 3)
+        self.expect_a_pause()
+        self.cluster.start(NODE, 1)
+        self.expect_all_writes()
+
+    def test_no_node_is_safe_to_stop_while_one_recovers(self):
+        self.snapshot(3)
+        self.write_until_heard(2, 3)
+        self.cluster.kill(3)
+        self.restore(3)
+        self.run_on(1, 'CLUSTER.CUT', 2, 3)
+        self.cluster.start(NODE, 3)
+        wait_until(lambda: self.has_alarm(3, 'old_disk'), 'node 3 raises the alarm')
+        answer = self.quorate('health', '--safe-to-stop', 1)
+        self.assertNotEqual(answer.returncode, 0)
+        self.assertIn('node 3 has the alarm old_disk', answer.stdout + answer.stderr)
+
+    def test_all_nodes_return_from_different_moments(self):
+        for node in (1, 2):
+            self.snapshot(node)
+            self.write_until_heard(3, node)
+        self.run_on(3, 'SET', 'kept', 1)
+        self.snapshot(3)
+        self.run_on(3, 'SET', 'lost', 1)
+        self.cluster.kill()
+        self.restore(1, 2, 3)
+        self.cluster.start(NODE, 3, 2, 1)
+        for node in self.cluster.ids:
+            self.assertEqual(self.run_on(node, 'MGET', 'kept', 'lost'), [b'1', None])
+        self.assertTrue(any(self.has_alarm(node, 'writes_may_be_missing') for node in self.cluster.ids))
+        self.assertIn('writes_may_be_missing', self.quorate('health').stdout)
+
+    def test_a_peer_that_notices_too_late_raises_the_alarm_and_rejoins(self):
+        self.run_on(1, 'CLUSTER.CUT', 2)
+        self.run_on(3, 'CLUSTER.CUT', 2)
+        self.run_on(3, 'SET', 'kept', 1)
+        self.snapshot(3)
+        self.write_until_heard(1, 3)
+        self.run_on(1, 'NS.CREATE', 'lost', 'strong')
+        self.run_on(1, 'MSET', 'lost', 1, 'lost too', 1)
+        self.run_on(1, 'CLUSTER.CUT', 2, 3)
+        self.cluster.kill(3)
+        self.restore(3)
+        self.cluster.start(NODE, 3)
+        self.run_on(2, 'SET', 'new', 1)
+        self.run_on(2, 'NS.CREATE', 'new', 'strong')
+        self.run_on(1, 'CLUSTER.CUT')
+        wait_until(lambda: self.has_alarm(3, 'writes_may_be_missing'), 'node 3 raises the alarm')
+        self.run_on(1, 'SET', 'last', 1)
+        wait_until(lambda: self.quorate('health', '--safe-to-stop', 2).returncode == 0, 'node 1 has rejoined')
+        seen = [(self.run_on(node, 'MGET', 'kept', 'lost', 'new', 'last'), self.run_on(node, 'NS.LIST')) for node in self.cluster.ids]
+        self.assertEqual(seen, [seen[0]] * 3)
+
+    def test_salvage_when_the_third_node_is_dead_for_good(self):
+        self.lose_the_leader_and_restore_node_3()
+        wait_until(lambda: self.cluster.events(3, 'peer.up')[-1]['time'] > self.cluster.events(3, 'node.started')[-1]['time'],
+                   'node 3 has recorded its recovery')
+        for node in (2, 3):
+            self.cluster.stop(node)
+        self.cluster.settings.update(cluster='salvaged', members={2: f'127.0.0.1:{PORT + 12}'}, data='salvaged')
+        done = self.cluster.run(NODE, 'alone', 'node2', 'node3', '--salvage', *self.cluster.arguments(2))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn('only these members had received: 1 3', done.stdout)
+        self.cluster.start(NODE, 2)
+        self.assertEqual(self.run_on(2, 'INCR', 'first'), 2)
+
+    def test_a_copy_yields_to_its_running_original(self):
+        self.snapshot(1)
+        self.cluster.stop(1)
+        self.cluster.start(NODE, 1)
+        for peer in (2, 3):
+            self.write_until_heard(peer, 1)
+        elsewhere = {f'{kind}_listen': f'127.0.0.1:{PORT + 30 + at}' for at, kind in enumerate(('client', 'admin', 'peer'))}
+        done = self.cluster.run(NODE, 'run', *self.cluster.arguments(1, data='copy1', **elsewhere))
+        self.assertEqual(done.returncode, 65, done.stderr)
+        self.run_on(1, 'SET', 'last', 1)
+
+    def test_kills_are_not_taken_for_old_disks(self):
+        writers = [common.Writer(f'w{node}', [self.cluster.place(node)]) for node in self.cluster.ids]
+        for writer in writers:
+            writer.start()
+        self.addCleanup(common.end, writers)
+        for nodes in ((1,), (2, 3), (1, 2, 3), (3,), (1, 2, 3)):
+            common.wait_for_progress(writers)
+            self.cluster.kill(*nodes)
+            self.cluster.start(NODE, *nodes)
+        common.wait_for_progress(writers)
+        self.assertEqual([self.cluster.events(node, 'node.old_disk') for node in self.cluster.ids], [[]] * 3)
+
+
+if __name__ == '__main__':
+    unittest.main()
