@@ -212,8 +212,9 @@ const Field kFields[] = {
      "version 2 on",
      [](Settings& s) { return Place(&s.engine.kv.max_value_bytes); }},
     {"max_cluster_version",
-     "highest cluster version that this node agrees to; after every member is upgraded, 5 keeps "
-     "a rollback to release 0.4.0 possible, 4 one to 0.3.0, 3 one to 0.2.0, and 1 one to 0.1.0",
+     "highest cluster version that this node agrees to; after every member is upgraded, 6 keeps "
+     "a rollback to release 0.5.0 possible, 5 one to 0.4.0, 4 one to 0.3.0, 3 one to 0.2.0, and 1 "
+     "one to 0.1.0",
      [](Settings& s) { return Place(&s.max_cluster_version); }},
     {"snapshot_every", "number of new log entries in a namespace after which its log is compacted",
      [](Settings& s) { return Place(&s.engine.snapshot_every); }},

@@ -150,7 +150,6 @@ class RepairTest(unittest.TestCase):
         write(3, 'common', 2)
         wait_for_all_writes()
 
-        # The copy is of the running boot, because the peers refuse one of an earlier boot.
         process = cluster.processes[3]
         process.send_signal(signal.SIGSTOP)
         os.waitid(os.P_PID, process.pid, os.WSTOPPED)

@@ -22,7 +22,7 @@ RUNBOOKS = {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore',
         'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
-        'An old copy in a running cluster': 'repair_test.py:a_disk_snapshot',
+        'An old copy in a running cluster': 'old_disk_test.py repair_test.py:a_disk_snapshot',
     },
     'clocks.md': {
         'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',

@@ -50,6 +50,10 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
             'damage](../operate/alarms.md#confirming-damage). It closes its connections and starts again in the same process.',
             'See [I/O errors](../operate/disk-faults.md#io-errors).'),
+        'node.old_disk': (
+            'The data directory is an old copy: `peer` has heard of `writes` log writes of `boot`, and the directory lacks some. The node '
+            'does not count towards a majority until it has recovered.',
+            'If the alarm `old_disk` stays on, see [old copies](../operate/backups.md#an-old-copy-in-a-running-cluster).'),
         'node.stopped': (
             'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
             'operation (74).',

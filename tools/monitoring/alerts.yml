@@ -51,7 +51,7 @@ groups:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
           description: The node accepts no writes. Free space, or check the disk.
       - alert: QuorateAlarm
-        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable|former_cluster|fallback_active|fallback_filling|late_writes_owed|late_writes_listed"} == 1
+        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable|former_cluster|fallback_active|fallback_filling|late_writes_owed|late_writes_listed|writes_may_be_missing"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -81,6 +81,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} or one of its peers runs on an old copy of its disk"
           description: See Copies of a data directory in backups.md.
+      - alert: QuorateOldDisk
+        expr: max_over_time(quorate_alarm{alarm="old_disk"}[1h]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has started on an old copy of its disk"
+          description: See An old copy in a running cluster in backups.md.
+      - alert: QuorateWritesMayBeMissing
+        expr: quorate_alarm{alarm="writes_may_be_missing"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports that old disks may have undone acknowledged writes"
+          description: See An old copy in a running cluster in backups.md.
       - alert: QuorateDiskAlmostFull
         expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
         for: 5m

@@ -317,6 +317,29 @@ tests:
               description: See Copies of a data directory in backups.md.
   - interval: 1m
     input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="old_disk"}', values: 0 0 1 0x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="old_disk"}', values: 0x40}
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="writes_may_be_missing"}', values: 0 0 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="writes_may_be_missing"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: QuorateOldDisk, eval_time: 1m, exp_alerts: []}
+      - {alertname: QuorateWritesMayBeMissing, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateOldDisk
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: old_disk, severity: warning}
+            exp_annotations:
+              summary: bad has started on an old copy of its disk
+              description: See An old copy in a running cluster in backups.md.
+      - alertname: QuorateWritesMayBeMissing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: writes_may_be_missing, severity: critical}
+            exp_annotations:
+              summary: bad reports that old disks may have undone acknowledged writes
+              description: See An old copy in a running cluster in backups.md.
+  - interval: 1m
+    input_series:
       - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="bad",setting="peer_authority"}', values: 300x40}
       - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="good",setting="peer_authority"}', values: 300x3 900000x36}
     alert_rule_test:
