@@ -15,7 +15,7 @@ Bounds
   OLD, NEW    the voters before and after a membership change, as bit masks; 255: all nodes. The others are learners.
   CHANGE      the entry that holds the change
   JOINT       1: it enters a joint configuration, and the next entry of that term leaves it;
-              0: OLD and NEW differ by at most one voter
+              0: OLD and NEW differ by at most one voter, and the smaller set is odd
   TERMS       terms; node 0 leads term 0
   ENTRIES     entries per term; TERMS * ENTRIES <= 8
   SETTLED     1: at the start, all nodes hold the first entry and it is committed
@@ -40,7 +40,8 @@ Abstractions
 #include "common.pml"
 
 mtype = { RECOVERING_VOTE_COUNTS, RECOVERING_ACK_COUNTS, RECOVERING_HEARTBEAT_COUNTS, RECOVERING_WINS_BY_MAJORITY,
-          CATCHING_UP_IS_ENOUGH, READ_INDEX_IS_ENOUGH, RECOVERING_LACK_COUNTS, ONLY_MAJORITIES, ALARM_NEEDS_ALL };
+          CATCHING_UP_IS_ENOUGH, READ_INDEX_IS_ENOUGH, RECOVERING_LACK_COUNTS, ONLY_MAJORITIES, ALARM_NEEDS_ALL,
+          SINGLE_STEP_CHANGE };
 hidden byte leader_complete, one_leader, reads_fresh, loss_reported, can_elect, pauses, discard_safe;
 
 typedef Node {
@@ -79,7 +80,7 @@ hidden byte i, j, t, entries, held, nodes, clean, sound, found;
 #define IS_QUORUM_OF(set, clean, voters) (IS_MAJORITY(clean, voters) || BUG != ONLY_MAJORITIES && SUBSET(voters & ALL, set))
 /* The last configuration in a log has one set of voters, or both. */
 #define USES_NEW(log) HAS(log, CHANGE)
-#define USES_OLD(log) (!HAS(log, CHANGE) || JOINT && !HAS(log, CHANGE + 1))
+#define USES_OLD(log) (!HAS(log, CHANGE) || JOINT && BUG != SINGLE_STEP_CHANGE && !HAS(log, CHANGE + 1))
 #if OLD == NEW
 #define IS_QUORUM(set, clean, log) IS_QUORUM_OF(set, clean, OLD)
 #define SOME_MAJORITY(set, log) IS_MAJORITY(set, OLD)
@@ -162,7 +163,7 @@ inline Elect() {
 }
 
 /* A leader changes the configuration only after it has committed all its entries.
-   Code: Raft::AppendOwn, Raft::ProposeConfiguration, Raft::DriveConfiguration */
+   Code: Raft::AppendOwn, Raft::ProposeConfiguration, Raft::DriveConfiguration, MembershipDriver::DriveGroup */
 inline Propose() {
   me.leads && e / ENTRIES == me.term && !HAS(me.log, e) && HAS(me.log, e - 1) &&
   (OLD == NEW || e < CHANGE || e > CHANGE + JOINT || HAS(my_term.committed, e - 1)) -> AppendOwn(e)
