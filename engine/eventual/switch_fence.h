@@ -1,7 +1,7 @@
 // engine/eventual/switch_fence.h — the phase of a switch to strong at this node, and what that phase forbids.
 //
 // Model: kOpen → kPredrain → kFenced → kDraining, as the Raft log says. An abort returns to kOpen, and a snapshot can
-//   bring any phase. switch_progress.h decides whether the switch may advance and complete.
+//   bring any phase. switch_progress.h has the conditions under which the switch may advance and complete.
 //   While the era is fenced, reads hide no further expired keys. What any member has hidden has therefore expired by the
 //   time at which the next era begins.
 // Invariants: there is a fence index only in kFenced and kDraining; without one, this node reports kWriting.

@@ -1,8 +1,8 @@
 // engine/eventual/switch_progress.h — decides which members block the next step of a switch to strong.
 //
 // Model: a switch may complete when every participant has stopped writing at the current fence (`NotClosed` is empty), has
-//   merged exactly the same cut (`NotDrainedTo`), and has the same rows (`DivergedAtCut` in divergence.h). The leader asks
-//   these questions in engine/replica/switch_driver.cc, which leaves out the absentees and logs the step.
+//   merged exactly the same cut (`NotDrainedTo`), and has the same rows (`DivergedAtCut` in divergence.h). On the leader,
+//   `PlanSwitchStep` (engine/replica/switch_driver.cc) combines the three, leaves out the absentees, and decides the step.
 //   Each member reports its progress to all peers, so a new leader knows it at once.
 //   This is a view, which lasts no longer than a step.
 // Source: docs/internals/mode_switch.md.

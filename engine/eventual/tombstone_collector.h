@@ -44,7 +44,7 @@ class TombstoneCollector {
  private:
   struct Candidate {  // for the next Collect
     Stamp upto;
-    VersionVector refreshes;  // covers all that were made without the entries up to there
+    VersionVector refreshes;  // covers each TTL refresh whose node had not yet merged to `upto`
     std::uint64_t members_epoch = 0;
     friend bool operator==(const Candidate&, const Candidate&) = default;
   };
