@@ -78,6 +78,7 @@ python_tests = {
   'reclaim_test': [quorate_node],
   'rebuild_test': [quorate, quorate_node],
   'refusals_test': [quorate, quorate_node],
+  'late_fixture_test': [quorate_node],
   'no_quorum_test': [quorate, quorate_node],
   'old_disk_test': [quorate, quorate_node],
   'partition_space_test': [quorate_node],
