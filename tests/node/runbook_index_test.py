@@ -117,7 +117,7 @@ REFERENCE_SECTIONS = {
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Users, certificates and passwords', 'Authentication and TLS', 'Trust anchors'],
     'upgrades.md': ['Nodes of earlier releases', 'Data of earlier releases', 'Long revisions of 0.3.0',
-                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6'],
+                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6', 'Version 7'],
 }
 
 
