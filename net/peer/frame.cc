@@ -251,7 +251,7 @@ std::string EncodeFrame(const Frame& frame) {
                    PutHello(hello, out);
                  },
                  [&out](const BatchFrame& batch) {
-                   BeginFrame(FrameKind::kBatch, out);
+                   BeginFrame(KindOf(batch), out);
                    PutBatchHead(batch, out);
                    EncodePeerMessages(batch.messages, out);
                  },
