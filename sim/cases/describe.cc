@@ -105,6 +105,10 @@ std::string Text(const Input& input) {
             return absl::StrCat("link to n", in.peer.value(), " is down: session ",
                                 in.session.value());
           },
+          [](const OldDisk& in) {
+            return absl::StrCat("n", in.peer.value(), " has heard write ", in.heard.writes.value(),
+                                " of boot ", in.heard.boot.value(), ", which the disk lacks");
+          },
           [](const FrameReceived& in) {
             return absl::StrCat(
                 "<- n", in.from.value(), ": ",

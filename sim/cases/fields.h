@@ -36,6 +36,8 @@ void Fields(auto& /*io*/, HasNoFields auto& /*x*/) {}
 
 QUORATE_FIELDS(LinkUp, peer, boot, session)
 QUORATE_FIELDS(LinkDown, peer, session)
+QUORATE_FIELDS(Watermark, boot, writes)
+QUORATE_FIELDS(OldDisk, peer, heard)
 QUORATE_FIELDS(FrameReceived, from, session, messages)
 void Fields(auto& io, Is<Persisted> auto& x) {
   auto& [upto, took] = x;
@@ -80,12 +82,6 @@ bool LateIfAny(auto& io, auto& late) {
 }
 bool HasAnyLate(const auto& groups) {
   return std::ranges::any_of(groups, [](const auto& group) { return !group.late.empty(); });
-}
-bool LateOfEachIfAny(auto& io, auto& groups) {
-  if (!io.HasMore(HasAnyLate(groups))) return false;
-  for (auto& group : groups) io(group.late);
-  io.Require(HasAnyLate(groups));
-  return true;
 }
 void Fields(auto& io, Is<Applied> auto& x) {
   auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history, late] = x;
@@ -132,9 +128,10 @@ QUORATE_FIELDS(Identity, cluster, node, incarnation)
 QUORATE_FIELDS(RecoveredSizes, group, era, origin, bytes)
 void Fields(auto& io, Is<Recovered> auto& x) {
   auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed,
-         has_unreadable_entries] = x;
+         has_unreadable_entries, past_boots] = x;
   io(identity, last_boot, groups);
-  const bool has_last = has_unreadable_entries || HasAnyLate(groups);
+  const bool has_late = HasAnyLate(groups) || !past_boots.empty();
+  const bool has_last = has_unreadable_entries || has_late;
   const bool has_sizes = !sizes.empty() || is_removed || has_last;
   if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))
     io(time_floor_ms, expired_before_ms);
@@ -144,7 +141,11 @@ void Fields(auto& io, Is<Recovered> auto& x) {
   io(is_removed);
   if (!io.HasMore(has_last)) return io.Require(is_removed);
   io(has_unreadable_entries);
-  if (!LateOfEachIfAny(io, groups)) io.Require(has_unreadable_entries);
+  if (!io.HasMore(has_late)) return io.Require(has_unreadable_entries);
+  for (auto& group : groups) io(group.late);
+  if (!io.HasMore(!past_boots.empty())) return io.Require(HasAnyLate(groups));
+  io(past_boots);
+  io.Require(!past_boots.empty());
 }
 
 // Records.
@@ -162,6 +163,7 @@ QUORATE_FIELDS(DropOriginPrefix, group, era, origin, upto, skips)
 QUORATE_FIELDS(ActInMode, group, index)
 QUORATE_FIELDS(DropEra, group, era)
 QUORATE_FIELDS(SetTimeFloor, time_ms)
+QUORATE_FIELDS(SetPastBoots, boots)
 QUORATE_FIELDS(DropGroup, group)
 
 // Effects.
@@ -222,11 +224,11 @@ inline constexpr std::uint8_t kTag =
                LogRead, Applied, Answered, SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed,
                GenerationSwitched, ClientRequests, TransferLeadership, ChangeConfiguration,
                OriginRead, Prepared, Merged, WasteFound, StateBacklog, LogDamaged, StateDamaged,
-               RebuildStepDone>() +
+               RebuildStepDone, OldDisk>() +
     // Records
     PositionIn<T, BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
                DropGroup, AppendOrigin, DropOriginPrefix, ActInMode, DropEra, SetTimeFloor,
-               MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin>() +
+               MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin, SetPastBoots>() +
     // Effects
     PositionIn<T, Persist, Send, Apply, RunQuery, Reply, ReadLog, OpenSnapshot, ReadChunk,
                CloseSnapshot, InstallChunk, FlushMap, SwitchGeneration, DropGeneration, Stop,

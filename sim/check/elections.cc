@@ -130,6 +130,16 @@ bool Follows(const PeerMessage& message, const GroupView& view) {
          std::holds_alternative<SnapshotReply>(message.message);
 }
 
+bool SaysItRecovers(const PeerMessage& message, GroupId group) {
+  if (const auto* reply = std::get_if<HeartbeatReply>(&message.message)) {
+    return std::ranges::any_of(
+        reply->items, [&](const auto& item) { return item.group == group && item.is_recovering; });
+  }
+  const auto* const append = std::get_if<AppendReply>(&message.message);
+  return append != nullptr ? append->is_recovering
+                           : std::get<SnapshotReply>(message.message).is_recovering;
+}
+
 const HeartbeatItem* ItemOf(const PeerMessage& message, GroupId group) {
   const auto* beat = std::get_if<Heartbeat>(&message.message);
   if (beat == nullptr) return nullptr;
@@ -196,17 +206,19 @@ void Elections::NoteGrants(const StepOf& step, Seat& seat) {
   if (step.frame == nullptr) return;
   for (const PeerMessage& message : step.frame->messages) {
     const auto* reply = std::get_if<VoteReply>(&message.message);
-    if (reply == nullptr || message.group != seat.group || !reply->granted) continue;
+    if (reply == nullptr || message.group != seat.group) continue;
     const Asked& asked = seat.asked;
     if (reply->campaign != asked.campaign || reply->kind != asked.kind) continue;
     if (reply->proposed != asked.proposed || IsAmong(asked.granted, step.frame->from)) continue;
-    seat.asked.granted.push_back(step.frame->from);
+    if (reply->granted) seat.asked.granted.push_back(step.frame->from);
+    if (reply->is_recovering) Insert(seat.asked.recovering, step.frame->from);
   }
 }
 
 void Elections::NoteCampaign(const StepOf& step, const GroupView& view, Seat& seat) {
   const bool asks = view.role == Role::kPreCandidate || view.role == Role::kCandidate;
   if (!asks) {
+    if (seat.role != Role::kLeader) seat.recovering = std::move(seat.asked.recovering);
     seat.asked = Asked{};
     return;
   }
@@ -259,10 +271,18 @@ void Elections::NoteContacts(const StepOf& step, const GroupView& view, Seat& se
                                    [&](const Peer& one) { return one.node == peer.node; });
     if (!known) seat.peers.push_back({peer.node, step.node.now, step.node.now});
   }
+  const auto note_recovery = [&seat](NodeId node, bool is_recovering) {
+    Remove(seat.recovering, node);
+    if (is_recovering) Insert(seat.recovering, node);
+  };
+  note_recovery(step.id, view.is_recovering);
   if (step.frame == nullptr || MessagesFor(*step.frame, view.group) == 0) return;
-  const bool follows =
-      std::any_of(step.frame->messages.begin(), step.frame->messages.end(),
-                  [&](const PeerMessage& message) { return Follows(message, view); });
+  bool follows = false;
+  for (const PeerMessage& message : step.frame->messages) {
+    if (!Follows(message, view)) continue;
+    follows = true;
+    note_recovery(step.frame->from, SaysItRecovers(message, view.group));
+  }
   for (Peer& peer : seat.peers) {
     if (peer.node != step.frame->from) continue;
     peer.seen = step.node.now;

@@ -51,6 +51,7 @@ class Elections {
     VoteKind kind = VoteKind::kPreVote;
     Term proposed;
     NodeSet granted;      // by others
+    NodeSet recovering;   // as their replies said
     PersistSeq own_vote;  // the write that holds the candidate's own vote
   };
   struct Heard {  // the leader of `term`
@@ -81,6 +82,7 @@ class Elections {
     MonoTime asleep_since;               // as leader
     MonoTime patient_since;              // when its timer was last set
     absl::InlinedVector<Peer, 8> peers;  // leading
+    NodeSet recovering;  // leading: itself, and the peers whose latest reply said so
   };
   struct Node {
     std::optional<Options> options;  // if they are not those of every node

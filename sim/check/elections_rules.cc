@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/check/elections.h"
+#include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/messages.h"
 
 namespace quorate::sim {
@@ -21,6 +22,14 @@ bool AreQuorum(const GroupView& view, const In& in) {
     return voters.empty() || 2 * count > voters.size();
   };
   return majority(view.configuration->incoming) && majority(view.configuration->outgoing);
+}
+
+// The same without counting the nodes in `recovering`, or all of each voter set.
+template <class In>
+bool AreQuorum(const GroupView& view, const In& in, const NodeSet& recovering) {
+  return IsQuorumDespiteRecovery(*view.configuration, in, [&](NodeId voter) {
+    return in(voter) && !IsAmong(recovering, voter);
+  });
 }
 
 // What `effects` tell `to` of the group, as a T; nullptr: nothing.
@@ -117,6 +126,12 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
     return absl::StrCat("campaigns in term ", view.term.value(),
                         " without a won pre-vote or a transfer order");
   });
+  if (!view.is_recovering) return;
+  Expect(Check::kRecoveringCandidateNeedsAll, step, view,
+         AreQuorum(view, could_win, view.configuration->Members()), [&] {
+           return absl::StrCat("is recovering, and campaigns in term ", view.term.value(),
+                               " without the pre-votes of all voters");
+         });
 }
 
 // Whoever has a quorum of grants for its campaign goes on with it in that very step.
@@ -126,7 +141,8 @@ void Elections::CheckWon(const StepOf& step, const GroupView& view, const Seat& 
   const bool own = view.role == Role::kPreCandidate ||
                    (asked.own_vote != PersistSeq() && asked.own_vote <= step.node.durable);
   const bool won = AreQuorum(
-      view, [&](NodeId voter) { return voter == step.id ? own : IsAmong(asked.granted, voter); });
+      view, [&](NodeId voter) { return voter == step.id ? own : IsAmong(asked.granted, voter); },
+      view.is_recovering ? view.configuration->Members() : asked.recovering);
   Expect(Check::kRoles, step, view, !won, [&] {
     return absl::StrCat("is still ", NameOf(view.role),
                         " although a quorum has granted its campaign ", asked.campaign.value());
@@ -211,8 +227,8 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
              step.node.now - one.followed < OptionsOf(step.node).election_timeout_max;
     });
   };
-  const bool followed =
-      AreQuorum(view, [&](NodeId voter) { return voter == step.id || follows(voter); });
+  const bool followed = AreQuorum(
+      view, [&](NodeId voter) { return voter == step.id || follows(voter); }, seat.recovering);
   const auto was_seen = [&](NodeId voter) {
     return std::any_of(seat.peers.begin(), seat.peers.end(), [&](const Peer& one) {
       return one.node == voter &&

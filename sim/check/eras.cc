@@ -212,6 +212,18 @@ void Eras::OnRestored(NodeId id, EraId era, const VersionVector& held,
   }
 }
 
+void Eras::OnRestoredAfterEnd(NodeId id, EraId era, const VersionVector& held) {
+  Node& node = nodes_[id];
+  node.written[era] = node.durable[era] = held;
+  node.promised.erase(era);
+}
+
+bool Eras::HasEndedAfter(GroupId group, Index index) const {
+  return std::ranges::any_of(groups_, [&](const auto& one) {
+    return one.first.group == group && one.second.ended.value_or(Index()) > index;
+  });
+}
+
 void Eras::OnAdopt(NodeId id, PersistSeq seq, const AdoptOrigin& adopt) {
   const EraId era{adopt.group, adopt.era};
   Node& node = nodes_[id];

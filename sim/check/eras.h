@@ -92,8 +92,12 @@ class Eras {
   void OnWiped(NodeId node);
   // The era in which the node may forget entries of the namespace within the promise of ADR 20.
   std::optional<EraId> RestorableEra(NodeId node, GroupId group) const;
+  // Whether an era of the namespace was ended by a later entry.
+  bool HasEndedAfter(GroupId group, Index index) const;
   // The stopped node's origin logs are those of an old copy.
   void OnRestored(NodeId node, EraId era, const VersionVector& held, const VersionVector& dropped);
+  // The same for an era that the node will not act in again: it was dropped, or the copy knows of its end.
+  void OnRestoredAfterEnd(NodeId node, EraId era, const VersionVector& held);
   // Before each step. Other steps create entries with writes only by republishing them.
   void OnStepBegin(bool logs_client_write) { logs_client_write_ = logs_client_write; }
   void OnTipsReceived(NodeId node, NodeId from, EraId era);

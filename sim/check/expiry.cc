@@ -64,6 +64,12 @@ void ExpiryCheck::OnBoot(NodeId node, std::int64_t mono_drift_ppm) {
   drift_ppm_ = std::max(drift_ppm_, std::abs(mono_drift_ppm));
 }
 
+void ExpiryCheck::OnRestored(NodeId node) {
+  const auto is_of_node = [node](const auto& one) { return std::get<0>(one.first) == node; };
+  std::erase_if(shown_, is_of_node);
+  std::erase_if(logged_, is_of_node);
+}
+
 void ExpiryCheck::OnClock(NodeId node, const Reading& reading, const Input& input) {
   const std::int64_t now = reading.now_ns;
   wall_offset_ = std::max(wall_offset_, std::optional(reading.wall.ns - now));

@@ -33,6 +33,8 @@ class ExpiryCheck {
     bool verified = false;
   };
   void OnBoot(NodeId node, std::int64_t mono_drift_ppm);
+  // An old copy of its disk knows nothing of what the node has shown since.
+  void OnRestored(NodeId node);
   void OnClock(NodeId node, const Reading& reading, const Input& input);
   void OnEffects(NodeId node, const Replica& replica, const Effects& effects);
   void OnRequest(NodeId node, const Reading& reading, const ClientRequest& request);

@@ -45,6 +45,10 @@ inline GhostStart GhostStartOf(const LogStart& start, std::uint64_t prefix) {
   return {start.entry, prefix, start.generation, start.configuration_index, start.configuration};
 }
 
+inline bool HoldsVote(const HardState& state, Term term, NodeId vote) {
+  return state.term == term && state.vote == vote;
+}
+
 class GroupImage {
  public:
   bool exists = false;
@@ -117,6 +121,9 @@ class NodeDisk {
 
   // The written images are the durable ones from now on; write numbers begin anew.
   void Restart();
+  const std::vector<GroupImage>& durable_images() const { return durable_; }
+  // Requires: no write is pending.
+  void Restore(const std::vector<GroupImage>& images) { written_ = durable_ = images; }
 
  private:
   static GroupImage& At(std::vector<GroupImage>& images, std::uint32_t slot);

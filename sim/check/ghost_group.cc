@@ -17,6 +17,7 @@ const GhostEntry* GroupGhost::Find(EntryId entry) const {
 
 void GroupGhost::Make(Index index, const GhostEntry& entry) {
   REQUIRE(Find({index, entry.term}) == nullptr);
+  newest_[entry.term] = index;
   if (index.value() == base_.value() + first_.size()) {
     first_.push_back(entry);
   } else {

@@ -30,6 +30,8 @@ class GroupGhost {
   const GhostEntry* Find(EntryId entry) const;
   // Requires: !Find({index, entry.term}).
   void Make(Index index, const GhostEntry& entry);
+  // By term, the last entry that was made.
+  const std::map<Term, Index>& newest() const { return newest_; }
   // Everything below this index is not known any more.
   Index forgotten() const { return base_; }
   void ForgetBelow(Index index);
@@ -75,6 +77,7 @@ class GroupGhost {
   Index base_;                    // of `first_`
   std::deque<GhostEntry> first_;  // one a index: the committed one, else the first that was made
   std::map<EntryId, GhostEntry> others_;
+  std::map<Term, Index> newest_;
   Index committed_;
   std::vector<Run> runs_;
   static constexpr std::int64_t kDated = 8'000'000'000;

@@ -22,6 +22,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.era = raft.mode().era;
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
+  view.is_recovering = raft.hard_state().is_recovering;
   view.wakeup = raft.next_wakeup();
   view.handing_over = false;
   view.peers.clear();

@@ -49,6 +49,7 @@ struct GroupView {
   bool eventual = false;    // it acts in an eventual era of its namespace
   std::uint32_t era = 0;    // as far as applied
   bool has_lost_state = false;
+  bool is_recovering = false;  // from an old copy of its disk
 
   MonoTime wakeup = kNever;  // when it wants to be called at the latest; kNever: nothing is known
 

@@ -120,6 +120,24 @@ constexpr CheckRow kCheckRows[] = {
      "a node keeps its state, even a damaged one, and the log entries that continue it, until "
      "another state has replaced it"},
 
+    // ## Old disks
+    {Check::kOldDiskIsNoticed, "OLD-1",
+     "a restored node records that its disk is old before it links with a peer that has heard it "
+     "since the copy"},
+    {Check::kOldDiskHasCause, "OLD-2",
+     "a node takes its disk for old only if that has lost synced writes, and only once for each "
+     "restore"},
+    {Check::kRecoveringNodeDoesNotCount, "OLD-3",
+     "no election, commit or read counts a recovering node, unless all voters agree"},
+    {Check::kRecoveringCandidateNeedsAll, "OLD-4",
+     "a recovering node wins a pre-vote or an election only with all voters"},
+    {Check::kRecoveryNeedsNewEntry, "OLD-5",
+     "a restored node is recovering in each group until it holds a committed entry that was "
+     "created after the restore"},
+    {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time"},
+    {Check::kOldClusterServes, "OLD-7",
+     "after old disks may have lost writes, the healed cluster converges and serves again in time"},
+
     // ## State machine and sessions
     {Check::kExactlyOnce, "I-50",
      "a write with a session and a sequence number takes effect at one index only, as does opening "
@@ -421,7 +439,7 @@ constexpr CheckRow kCheckRows[] = {
      "eventual clients"},
     {Check::kAlarmIsRaised, "ALARM-1",
      "a node raises an alarm in time if its state is lost, has diverged or has a forked log, if "
-     "its log or state store hangs, if it has no leader, or if "
+     "its log or state store hangs, if it has no leader or is recovering from an old disk, or if "
      "it refuses eventual writes for its timestamps or its unreplicated entries"},
     {Check::kAlarmHasCause, "ALARM-2",
      "no node of a cluster that has long been free of faults raises an alarm about a stall or a "

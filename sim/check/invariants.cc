@@ -124,6 +124,23 @@ void Invariants::OnWiped(NodeId id) {
   parts_->standings.OnWiped(id);
 }
 
+void Invariants::OnLivesStored(NodeId id) { parts_->old_disks.OnLivesStored(id); }
+void Invariants::OnLivesLost(NodeId id) { parts_->old_disks.OnLivesLost(id); }
+
+void Invariants::OnDiskCopied(NodeId id) {
+  GhostNode& node = parts_->At(id);
+  node.copy = node.disk.durable_images();
+  parts_->old_disks.OnCopied(id);
+}
+
+void Invariants::OnDiskRestored(NodeId id) {
+  parts_->At(id).Restore();
+  parts_->promises.OnRestored(parts_->At(id));
+  parts_->old_disks.OnRestored(id);
+  parts_->standings.OnWiped(id);
+  parts_->expiry.OnRestored(id);
+}
+
 void Invariants::OnDurable(NodeId id, PersistSeq upto) {
   parts_->OnDurable(parts_->At(id), upto);
   parts_->late_writes.fallback().OnDurable(id, upto);
@@ -158,9 +175,14 @@ void Invariants::OnFrameLeft(NodeId id, NodeId to, std::span<const PeerMessage> 
   for (const PeerMessage& message : messages) parts_->OnMessageLeft(parts_->At(id), to, message);
 }
 
-void Invariants::OnFrameCame(NodeId id, const Frame& frame) {
+void Invariants::OnFrameCame(NodeId id, const Frame& frame, const FrameLabel& label) {
   parts_->switch_marks.OnHeard(id);
   parts_->links.OnFrameCame(id, frame);
+  parts_->old_disks.OnFrameCame(id, label);
+}
+
+FrameLabel Invariants::LabelOf(NodeId from, NodeId to) {
+  return parts_->old_disks.LabelOf(parts_->At(from), to);
 }
 
 void Invariants::OnReplyLeft(NodeId id, RequestId request, const Outcome& outcome) {
@@ -204,11 +226,38 @@ Index Invariants::committed(GroupId group) const {
 
 bool Invariants::MayHoldDurably(NodeId id, GroupId group, Index index) {
   const GhostReplica& replica = parts_->At(id, group);
-  const GroupImage& image = replica.durable();
-  if (replica.node.wiped || replica.ghost.dropped || index <= image.start().entry.index)
-    return true;
+  if (replica.node.wiped || replica.ghost.dropped) return true;
   const GhostEntry* entry = replica.ghost.Committed(index);
-  return index <= image.last() && (entry == nullptr || image.PrefixAt(index) == entry->prefix);
+  const auto holds = [&](const GroupImage& image) {
+    return index <= image.start().entry.index ||
+           (index <= image.last() && (entry == nullptr || image.PrefixAt(index) == entry->prefix));
+  };
+  return holds(replica.durable()) ||
+         std::ranges::any_of(replica.forgotten, holds, &ForgottenLog::image);
+}
+
+bool Invariants::IsRecovering(NodeId id, GroupId group) {
+  return parts_->cluster.FindSlot(group) && parts_->At(id, group).IsRecovering();
+}
+
+bool Invariants::IsOnlyVoterInCopy(NodeId id) {
+  const std::optional<std::vector<GroupImage>>& copy = parts_->At(id).copy;
+  const auto is_alone = [id](const Configuration& members) {
+    return members.incoming == NodeSet{id};
+  };
+  for (std::uint32_t slot = 0; copy && slot < copy->size(); ++slot) {
+    const GroupImage& image = (*copy)[slot];
+    const std::vector<Index>& placed = image.configurations();
+    if (is_alone(placed.empty() ? image.start().configuration
+                                : parts_->cluster.ghost(slot).configurations.at(
+                                      {placed.back(), image.At(placed.back())->term})))
+      return true;
+  }
+  return false;
+}
+
+std::optional<std::string> Invariants::TakeMissedOldDisk() {
+  return parts_->old_disks.TakeMissed();
 }
 
 Index Invariants::map_durable(NodeId id, GroupId group) const {

@@ -11,9 +11,11 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "engine/effect.h"
 #include "net/peer/frame.h"
+#include "sim/check/frame_label.h"
 
 namespace quorate {
 class Replica;
@@ -61,6 +63,13 @@ class Invariants {
   void OnCrash(NodeId node, PersistSeq surviving);
   // The whole store was lost. What the node promised stays promised.
   void OnWiped(NodeId node);
+  // The node has written DATA/lives, or its crash has lost the last such write.
+  void OnLivesStored(NodeId node);
+  void OnLivesLost(NodeId node);
+  // What is durable was copied.
+  void OnDiskCopied(NodeId node);
+  // The stopped node's whole disk is that copy again. Its origin logs are told to `eras()`.
+  void OnDiskRestored(NodeId node);
 
   // ---- hooks: borders ---------------------------------------------------------------------------------
   // This boot's writes up to `upto` are on stable storage (whether or not the engine knows already).
@@ -79,7 +88,9 @@ class Invariants {
   void OnBatchLeft(NodeId node, const BatchFrame& batch);
   void OnFrameLeft(NodeId node, NodeId to, std::span<const PeerMessage> messages);
   // A frame came in, before the links of the node have judged it.
-  void OnFrameCame(NodeId node, const Frame& frame);
+  void OnFrameCame(NodeId node, const Frame& frame, const FrameLabel& label = {});
+  // For a frame that leaves now.
+  FrameLabel LabelOf(NodeId from, NodeId to);
   // A client was answered.
   void OnReplyLeft(NodeId node, RequestId request, const Outcome& outcome);
   // A state machine has applied up to `upto` and has this digest now. Also for a state that came with a
@@ -109,9 +120,15 @@ class Invariants {
   // ---- what was seen ----------------------------------------------------------------------------------
   // The greatest index known to be committed in the group; 0 if none.
   Index committed(GroupId group) const;
-  // Whether the node's disk holds the committed entry or a later snapshot. True if its disk was wiped, or the
-  // namespace dropped.
+  // Whether the node's disk holds the committed entry or a later snapshot, or did before a restore. True if its disk
+  // was wiped, or the namespace dropped.
   bool MayHoldDurably(NodeId node, GroupId group, Index index);
+  // Whether the node was restored, and has since written no committed entry of the group that is newer than the restore.
+  bool IsRecovering(NodeId node, GroupId group);
+  // Whether the copy of the node's disk makes it the only voter of some group.
+  bool IsOnlyVoterInCopy(NodeId node);
+  // Says if a restored node has just linked with a peer that could not notice it, before any other.
+  std::optional<std::string> TakeMissedOldDisk();
   // How much of the map is durable at the node, as it was told; 0 if nothing was.
   Index map_durable(NodeId node, GroupId group) const;
   // The generation of the group in the node's log, as it was written last; nullopt: it holds no such group.

@@ -40,6 +40,7 @@ std::vector<std::string> LeftOver(
       case LogTag::kGroups:
       case LogTag::kTimeFloor:
       case LogTag::kRemoved:
+      case LogTag::kPastBoots:
         continue;
       case LogTag::kHardState:
       case LogTag::kStart:

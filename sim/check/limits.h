@@ -34,5 +34,8 @@ inline constexpr ProductLimit kLimitOldClusterVersion{"old-cluster-version"};
 inline constexpr ProductLimit kLimitLostQuorum{"lost-quorum"};
 inline constexpr ProductLimit kLimitDamagedLastRecord{"damaged-last-record"};
 inline constexpr ProductLimit kLimitForkStart{"fork-start"};
+inline constexpr ProductLimit kLimitUnheardCopy{"unheard-copy"};
+inline constexpr ProductLimit kLimitMostDisksOld{"most-disks-old"};
+inline constexpr ProductLimit kLimitOldOrigins{"old-origins"};
 
 }  // namespace quorate::sim

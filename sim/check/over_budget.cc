@@ -9,6 +9,8 @@ constexpr Check kOwed[] = {
     Check::kDigestOfContent,   // SCAN-1: of one node's own rows
     Check::kStoreRecovered,    // BOOT-1: of nodes whose disks kept their word
     Check::kLogIsThere,        // BOOT-3: a lost log is seen
+    Check::kOldDiskHasCause,   // OLD-2: of nodes whose disks kept their word
+    Check::kOldClusterServes,  // OLD-7: evaluated only if old disks are all that went wrong
     Check::kBackendResult,     // STORE-1
     Check::kBackendRecovery,   // STORE-2
     Check::kAnsweredOnce,      // ANSWER-1

@@ -22,6 +22,17 @@ bool ReportsFullDisk(const Message& message) {
          has_flag(std::get_if<HeartbeatReply>(&message));
 }
 
+bool SpeaksOfRecovery(const Message& message) {
+  if (const auto* const beat = std::get_if<Heartbeat>(&message))
+    return std::ranges::any_of(beat->items, &HeartbeatItem::ends_recovery);
+  if (const auto* const reply = std::get_if<HeartbeatReply>(&message))
+    return std::ranges::any_of(reply->items, &HeartbeatReplyItem::is_recovering);
+  const auto has_flag = [](const auto* reply) { return reply != nullptr && reply->is_recovering; };
+  return has_flag(std::get_if<VoteReply>(&message)) ||
+         has_flag(std::get_if<AppendReply>(&message)) ||
+         has_flag(std::get_if<SnapshotReply>(&message));
+}
+
 bool ListsSeenWrites(const OriginEntry& entry) {
   EventualWrites writes;
   return DecodeWrites(entry.payload.bytes(), writes) &&
@@ -64,6 +75,8 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
       ExpectRaised(replica, kClusterVersion5, "RowsRequest");
     if (send != nullptr && std::holds_alternative<ConflictsRequest>(send->message.message))
       ExpectRaised(replica, kClusterVersion6, "ConflictsRequest");
+    if (send != nullptr && SpeaksOfRecovery(send->message.message))
+      ExpectRaised(replica, kClusterVersion7, "recovery flag");
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);
     if (forward == nullptr) continue;
     for (const ForwardedRequest& request : forward->requests)
@@ -71,9 +84,18 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
   }
 }
 
+void UpgradeCheck::OnBatchLeft(const Replica& replica, const BatchFrame& batch) {
+  if (batch.synced != PersistSeq()) ExpectRaised(replica, kClusterVersion7, "counted batch");
+}
+
 void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) {
   if (std::holds_alternative<SetTimeFloor>(record))
     ExpectRaised(replica, kClusterVersion2, "time floor");
+  if (std::holds_alternative<SetPastBoots>(record))
+    ExpectRaised(replica, kClusterVersion7, "count of writes");
+  const auto* const hard = std::get_if<SetHardState>(&record);
+  if (hard != nullptr && hard->state.is_recovering)
+    ExpectRaised(replica, kClusterVersion7, "recovery flag");
   const auto* const origin = std::get_if<AppendOrigin>(&record);
   if (origin != nullptr && committed_ < kClusterVersion6 &&
       std::ranges::any_of(origin->entries, ListsSeenWrites))

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "engine/replica.h"
+#include "net/peer/frame.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {
@@ -21,6 +22,7 @@ class UpgradeCheck {
   // `committed`: the highest version that any node has applied.
   void OnStep(const Replica& replica, const Input& input, const Effects& effects,
               ClusterVersion committed);
+  void OnBatchLeft(const Replica& replica, const BatchFrame& batch);
 
  private:
   void CheckRecord(const Replica& replica, const LogRecord& record);

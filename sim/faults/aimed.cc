@@ -59,7 +59,8 @@ NodeId NodeOfEvent(const Event& event) {
 // The messages that a step waits for.
 std::vector<MessageType> MessagesOfProtocol(std::string_view protocol) {
   using enum MessageType;
-  if (protocol == "election" || protocol == "transfer" || protocol == "handover")
+  if (protocol == "election" || protocol == "transfer" || protocol == "handover" ||
+      protocol == "old_disk")
     return {kVoteRequest, kVoteReply, kAppendRequest, kAppendReply};
   if (protocol == "snapshot" || protocol == "release" || protocol == "divergence")
     return {kSnapshotChunk, kSnapshotReply, kEraEntries};
@@ -251,7 +252,7 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
     const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
     // A restored node has lost data too.
-    if (shared_.has_restored_origins) return false;
+    if (shared_.has_restored_origins || shared_.budget.CountOf(Hurt::kRecovering) > 0) return false;
     hit.fails_reads = true;
   } else {
     return true;

@@ -158,7 +158,7 @@ class Injector::Handlers {
     return disk_faults().Damage(action.store, salt, machine().replica());
   }
   void End(const DamageAction&) { machine().StartScrub(); }
-  void Begin(const ImageAction&) { disk_faults().TakeImage(); }
+  void Begin(const ImageAction&) { disk_faults().TakeImage(machine().replica()); }
 
   // ---- requests
   bool Begin(const TransferAction& action) {

@@ -72,7 +72,8 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
 
 void DiskFaults::Lose(Loss loss) {
   if (loss == Loss::kNothing) return;
-  if (loss == Loss::kImage || loss == Loss::kOrigins) return RestoreImage(loss);
+  if (loss == Loss::kImage) return RestoreWholeDisk();
+  if (loss == Loss::kOrigins) return RestoreOnlyOrigins();
   if (loss == Loss::kRow || loss == Loss::kStrongRow) return Diverge(loss);
   shared_.data_loss.Judge(id_, "process.wipe", [&] { LoseStores(loss); });
 }
@@ -98,33 +99,89 @@ void DiskFaults::LoseStores(Loss loss) {
   if (log) shared_.Watch([&](Invariants& watch) { watch.OnWiped(id_); });
 }
 
+void DiskFaults::TakeImage(const Replica* replica) {
+  image_ = {{disk_.log.DurableImage(), disk_.map.DurableImage()},
+            lives_.content(),
+            IsIntact() && !NeedsRepair(replica) && !disk_.has_lied() &&
+                !shared_.invariants.has_any_diverged() &&
+                std::ranges::none_of(shared_.members.groups(), [this](GroupId group) {
+                  return shared_.invariants.eras().IsSpoiled(id_, group);
+                })};
+  shared_.Watch([&](Invariants& watch) { watch.OnDiskCopied(id_); });
+}
+
 // Skips a damaged disk, which the image would repair.
-void DiskFaults::RestoreImage(Loss loss) {
-  if (!image_ || !HasLostOnly(Loss::kNothing) || Is(Hurt::kDamaged)) return;
-  DiskImage disk{disk_.log.rows(), disk_.map.rows()};
-  const std::vector<RestoredEra> eras = RestoreOrigins(shared_, identity_, *image_, disk);
-  const bool has_old_fallback =
-      loss == Loss::kOrigins && RestoreFallbackLogs(shared_, identity_, *image_, disk);
+bool DiskFaults::MayRestore() const {
+  return image_ && HasLostOnly(Loss::kNothing) && !Is(Hurt::kDamaged);
+}
+
+void DiskFaults::RestoreWholeDisk() {
+  if (!MayRestore()) return;
+  shared_.injected.Add("process.old_image");
+  TraceNode(shared_, id_, "is restored from an old disk image");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kImage));
+  if (disk_.log.rows() == image_->stores.log) return;
+  const auto restore = [this] {
+    JudgeRestore(shared_, identity_, *image_, {disk_.log.rows(), disk_.map.rows()});
+    disk_.ReplaceLog(image_->stores.log);
+    disk_.map.Replace(image_->stores.map);
+  };
+  // It can take the last intact copy of an entry.
+  shared_.has_repairable_damage ? shared_.data_loss.Judge(id_, "process.old_image", restore)
+                                : restore();
+  lives_.Reset(image_->lives);
+  last_forgotten_boot_ = last_boot_;
+  has_lost_synced_writes_ |= !image_->is_intact;
+  shared_.budget.Set(endpoint_, Hurt::kRecovering);
+}
+
+void DiskFaults::RestoreOnlyOrigins() {
+  if (!MayRestore()) return;
+  StoreImages disk{disk_.log.rows(), disk_.map.rows()};
+  const std::vector<RestoredEra> eras = RestoreOrigins(shared_, identity_, image_->stores, disk);
+  const bool has_old_fallback = RestoreFallbackLogs(shared_, identity_, image_->stores, disk);
   if (has_old_fallback) Mark(shared_, "fallback.log_restored");
-  if (loss == Loss::kOrigins && eras.empty() && !has_old_fallback) return;
-  if (loss == Loss::kImage) shared_.injected.Add("process.old_image");
-  const bool forgets_raft = loss == Loss::kImage && disk.log != image_->log;
-  if (forgets_raft) disk = *image_;
-  if (forgets_raft || !eras.empty() || has_old_fallback) {
-    disk_.ReplaceLog(std::move(disk.log));
-    disk_.map.Replace(std::move(disk.map));
-  }
-  TraceNode(shared_, id_,
-            forgets_raft ? "is restored from an old disk image"
-                         : "has the origin logs of an old disk image");
-  shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
-  has_lost_synced_writes_ |= forgets_raft;
-  if (forgets_raft) return shared_.BreakPromise();
-  for (const RestoredEra& one : eras) {
-    Mark(shared_, "fork.node_restored");
-    shared_.has_restored_origins = true;
-    shared_.invariants.eras().OnRestored(id_, one.era, one.held, one.dropped);
-  }
+  if (eras.empty() && !has_old_fallback) return;
+  disk_.ReplaceLog(std::move(disk.log));
+  disk_.map.Replace(std::move(disk.map));
+  TraceNode(shared_, id_, "has the origin logs of an old disk image");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kOrigins));
+  for (const RestoredEra& one : eras) ReportFork(shared_, id_, one);
+}
+
+const Lives& DiskFaults::ReadLives() {
+  lives_.Reset(lives_.content());
+  return lives_.content();
+}
+
+void DiskFaults::StoreLives(Lives lives) {
+  lives_.Store(std::move(lives));
+  shared_.Watch([&](Invariants& watch) { watch.OnLivesStored(id_); });
+}
+
+BootNumber DiskFaults::BootToFollow(BootNumber last_on_disk) {
+  const BootNumber last = std::max(last_on_disk, last_forgotten_boot_);
+  last_boot_ = Next(last);
+  return last;
+}
+
+void DiskFaults::OnOldDiskReported(NodeId peer) {
+  const bool may_be_old = has_lost_synced_writes_ || was_restored();
+  shared_.verdicts.Expect(Check::kOldDiskHasCause, may_be_old, [&] {
+    return NodeName(id_) + " takes its disk for old after a hello of " + NodeName(peer) +
+           ", but it has lost no synced write";
+  });
+}
+
+// A node that has a link has either noticed its old disk or missed it.
+bool DiskFaults::HasRecovered(const Replica& replica) const {
+  const auto is_linked = [&](const PeerLink& link) { return link.session != LinkSession(); };
+  const auto is_recovering = [this](const auto& one) {
+    return one.second.is_recovering() && shared_.members.MayBeMember(one.first, id_);
+  };
+  return std::ranges::any_of(replica.peers().links(), is_linked) &&
+         std::ranges::none_of(replica.groups(), is_recovering) &&
+         replica.durable_write() == replica.last_write();
 }
 
 // As a bug or bad memory would: the store by itself stays consistent.
@@ -143,7 +200,13 @@ void DiskFaults::Diverge(Loss loss) {
 }
 
 PersistSeq DiskFaults::Crash(const SimLog& log, const std::optional<Kept>& keep) {
-  CrashDisk(KeptInCrash(keep));
+  const Kept kept = KeptInCrash(keep);
+  // Only a power failure loses anything that was written.
+  if (kept.log < disk_.log.unsynced() || kept.map < disk_.map.unsynced()) {
+    lives_.LoseLastUpdate();
+    shared_.Watch([&](Invariants& watch) { watch.OnLivesLost(id_); });
+  }
+  CrashDisk(kept);
   const PersistSeq surviving = log.SeqOfBatch(disk_.log.durable());
   TraceNode(shared_, id_, "dies, write " + std::to_string(surviving.value()) + " survives");
   shared_.trace.FoldAll(id_.value(), surviving.value(), disk_.map.durable());
@@ -259,6 +322,10 @@ bool DiskFaults::OnStopped(StopReason reason) {
 
 // A node that lost its state store counts as damaged until every namespace is replayed or has received a snapshot.
 void DiskFaults::OnTurn(const Replica& replica) {
+  if (Is(Hurt::kRecovering) && HasRecovered(replica)) {
+    shared_.budget.Clear(endpoint_, Hurt::kRecovering);
+    if (!shared_.promise_broken) Mark(shared_, "old_disk.recovered");
+  }
   const auto replays = [](const auto& one) { return one.second.replays(); };
   if (lost_ != Loss::kMap || std::ranges::any_of(replica.groups(), replays)) return;
   lost_ = Loss::kNothing;

@@ -2,13 +2,15 @@
 //
 // Model: remembers what a disk has lost, so that a refused store or a stop can be told from a bug. Faults that change no
 //   byte are in sim_disk.h.
-// Violations: BOOT-1 an intact store is refused; BOOT-2 a node stops though nothing failed; BOOT-3 it starts without its log.
+// Violations: BOOT-1 an intact store is refused; BOOT-2 a node stops though nothing failed; BOOT-3 it starts without its log;
+//   OLD-2 it takes a disk for old that has lost nothing.
 #pragma once
 #include <optional>
 
 #include "engine/replica.h"
 #include "sim/machine/disk_damage.h"
-#include "sim/machine/old_origins.h"
+#include "sim/machine/disk_image.h"
+#include "sim/machine/lives_file.h"
 #include "storage/recovery/recovery.h"
 
 namespace quorate::sim {
@@ -22,7 +24,7 @@ class DiskFaults {
   // These return false if there was nothing to hit.
   bool Corrupt(StorePart store, std::int64_t nth);
   bool Damage(StorePart store, std::uint64_t salt, const Replica* replica);
-  void TakeImage() { image_ = {disk_.log.DurableImage(), disk_.map.DurableImage()}; }
+  void TakeImage(const Replica* replica);
   // Requires: no process runs.
   void Lose(Loss loss);
   // Loses unsynced batches, except `keep`; without it the disk decides. Returns the last write of `log` that survives.
@@ -30,6 +32,14 @@ class DiskFaults {
   // Returns whether the power has failed in the recovery of this boot, counted from 1.
   bool MaybeCrashInRecovery(std::uint64_t boot);
 
+  // At a boot.
+  const Lives& ReadLives();
+  void StoreLives(Lives lives);
+  // The number before that of the boot which begins, given the disk's last one. Real boots are numbered by the date, so a restored
+  // node skips the numbers that it has forgotten.
+  BootNumber BootToFollow(BootNumber last_on_disk);
+
+  void OnOldDiskReported(NodeId peer);
   // These judge a node's reaction to its disk, and return whether it may continue, or restart after a stop.
   bool OnOpened(const absl::Status& status);
   bool OnRecovered(const absl::StatusOr<RecoveredNode>& node);
@@ -39,6 +49,7 @@ class DiskFaults {
 
   DiskDamage& damage() { return damage_; }
   bool has_image() const { return image_.has_value(); }
+  bool was_restored() const { return last_forgotten_boot_ != BootNumber(); }
   // The node has found fatal damage, and will not run again.
   bool is_fatal() const { return is_fatal_; }
   bool IsIntact() const { return HasLostOnly(Loss::kNothing) && !disk_.HoldsCorruption(); }
@@ -53,7 +64,10 @@ class DiskFaults {
   bool HasLostOnly(Loss loss) const { return !is_fatal_ && lost_ == loss; }
   bool Is(Hurt how) const { return shared_.budget.Is(endpoint_, how); }
   void LoseStores(Loss loss);
-  void RestoreImage(Loss loss);
+  bool MayRestore() const;
+  void RestoreWholeDisk();
+  void RestoreOnlyOrigins();
+  bool HasRecovered(const Replica& replica) const;
   void Diverge(Loss loss);
   Kept KeptInCrash(const std::optional<Kept>& keep);
   void CrashDisk(const Kept& kept);
@@ -70,7 +84,10 @@ class DiskFaults {
   Loss lost_ = Loss::kNothing;  // or kMap, or kAll once the log is lost
   KvImage map_at_boot_;         // only if the schedule restores old maps
   std::optional<DiskImage> image_;
-  bool has_lost_synced_writes_ = false;
+  LivesFile lives_;
+  BootNumber last_boot_;
+  BootNumber last_forgotten_boot_;       // 0: it was never restored
+  bool has_lost_synced_writes_ = false;  // in a way that its stores may show
   bool is_fatal_ = false;
   Choice recover_again_{shared_.seed, "process.recover_again", NodeKey(id_)};
   Choice kept_in_recovery_{shared_.seed, "process.kept_in_recovery", NodeKey(id_)};

@@ -90,11 +90,17 @@ void Machine::Boot() {
   }
   if (!stores || !disk_faults().OnStarting()) return;
   const ClusterConfig& cluster = shared_.config.cluster;
-  const Options options = OptionsOfBoot(cluster, stores->node.recovered, shared_.now());
+  Recovered& recovered = stores->node.recovered;
+  LinkOptions links = LinkOptionsOf(cluster.options);
+  links.last_boot = recovered.last_boot;
+  links.past_boots = recovered.past_boots;
+  links.met = disk_faults().ReadLives();
+  recovered.last_boot = disk_faults().BootToFollow(recovered.last_boot);
+  const Options options = OptionsOfBoot(cluster, recovered, shared_.now());
   if (cluster.vary_settings != 0) shared_.injected.Add("process.other_settings");
   if (options.max_cluster_version == kClusterVersion1) shared_.injected.Add("process.old_release");
   process_ = std::make_unique<NodeProcess>(hardware_, std::move(stores->node),
-                                           std::move(stores->map), options);
+                                           std::move(stores->map), options, links);
   shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kDown);
   // What was ordered to fail still will.
   if (!disk().fails_next()) shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kFailed);
@@ -257,13 +263,14 @@ bool Machine::OnEvent(const Event& event) {
 
 void Machine::OnFrame(std::uint32_t slot) {
   const std::string told = shared_.trace.textual() ? hardware_.wire.TellFrame(slot) : std::string();
+  const FrameLabel label = hardware_.wire.LabelOf(slot);
   std::optional<Frame> frame = hardware_.wire.TakeFrame(slot);
   if (!frame || !running()) {
     if (shared_.trace.textual()) shared_.trace.Say("lost " + told);
     return;
   }
   if (shared_.trace.textual()) TraceNode(shared_, id_, "<- " + told);
-  shared_.Watch([&](Invariants& watch) { watch.OnFrameCame(id_, *frame); });
+  shared_.Watch([&](Invariants& watch) { watch.OnFrameCame(id_, *frame, label); });
   Run([&] { process_->Receive(*std::move(frame)); });
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/base/match.h"
+#include "sim/check/upgrade.h"
 #include "sim/machine/background_reads.h"
 #include "sim/machine/resp_adapter.h"
 #include "sim/machine/tell_step.h"
@@ -39,13 +40,12 @@ void CallHost(const auto& call, const auto& report) {
 }  // namespace
 
 NodeProcess::NodeProcess(Hardware& hardware, RecoveredNode node, MapStore map,
-                         const Options& options)
+                         const Options& options, const LinkOptions& links)
     : hardware_(hardware),
       observer_(hardware, host_, node.recovered, options),
       log_(shared_, id_, hardware.boots, disk_, std::move(node.log), breaker_),
       map_(shared_, id_, hardware.boots, disk_, std::move(map), breaker_),
-      links_(hardware.identity, Next(node.recovered.last_boot),
-             LinkOptionsOf(shared_.config.cluster.options)),
+      links_(hardware.identity, Next(node.recovered.last_boot), links),
       adapter_(shared_, hardware.wire, id_, options),
       recorder_(shared_.steps ? std::make_unique<StepRecorder>(*shared_.steps, shared_.verdicts,
                                                                node.recovered, options)
@@ -224,9 +224,14 @@ void NodeProcess::Step(const Input& input) {
 
 void NodeProcess::AfterStep(const Input* input, Report report) {
   if (input == nullptr) return;
+  TellLinksOfDisk();
   AimCrashes();
   adapter_.OnStep();
   (observer_.*report)(*input);
+}
+
+void NodeProcess::TellLinksOfDisk() {
+  links_.SetDisk(host_.replica().synced_writes(), host_.replica().has_recorded_old_disk());
 }
 
 // A wrong order of writes shows in a crash after a log has lost entries.
@@ -271,7 +276,10 @@ void NodeProcess::Send(Outgoing outgoing) {
   const LinkSession session = outgoing.session;
   std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
   if (!frame) return;  // its link is over
-  shared_.Watch([&](Invariants& watch) { watch.OnBatchLeft(id_, *frame); });
+  shared_.Watch([&](Invariants& watch) {
+    watch.OnBatchLeft(id_, *frame);
+    watch.upgrade().OnBatchLeft(host_.replica(), *frame);
+  });
   for (const PeerMessage& message : frame->messages) {
     if (const auto* chunk = std::get_if<SnapshotChunk>(&message.message)) {
       shared_.serial.OnChunk(id_, message.group, *chunk);
@@ -283,7 +291,12 @@ void NodeProcess::Send(Outgoing outgoing) {
 
 void NodeProcess::DrainLinks() {
   const Match handle{
-      [this](const LinkUp& up) { Step(up); }, [this](const LinkDown& down) { Step(down); },
+      [this](const LinkUp& up) { Step(up); },
+      [this](const LinkDown& down) { Step(down); },
+      [this](const OldDisk& old) {
+        hardware_.disk_faults.OnOldDiskReported(old.peer);
+        Step(old);
+      },
       [this](FrameReceived& frame) {
         if (!TakeNotices(frame, adapter_.resp())) Step(Input(std::move(frame)));
       },
@@ -304,6 +317,8 @@ void NodeProcess::FinishTurn() {
   DrainLinks();
   const Replica& replica = host_.replica();
   links_.SetCluster(replica.cluster_version(), replica.cluster_id());
+  if (std::optional<Lives> lives = links_.TakeLives(now().mono))
+    hardware_.disk_faults.StoreLives(*std::move(lives));
   // A real node stops here. After a disk has forgotten something, the run continues to show the harm.
   if (links_.is_disk_outdated() && !shared_.promise_broken)
     shared_.edges.OnStopped(id_, /*failed=*/false, StopReason::kDataLoss);

@@ -19,7 +19,8 @@ namespace quorate::sim {
 
 class NodeProcess final : private WirePort {
  public:
-  NodeProcess(Hardware& hardware, RecoveredNode node, MapStore map, const Options& options);
+  NodeProcess(Hardware& hardware, RecoveredNode node, MapStore map, const Options& options,
+              const LinkOptions& links);
   ~NodeProcess() override { adapter_.Detach(); }
 
   // These run a turn.
@@ -54,6 +55,7 @@ class NodeProcess final : private WirePort {
   void Step(const Input& input);
   // `input` nullptr: the host has made no step.
   void AfterStep(const Input* input, Report report = &StepObserver::AfterStep);
+  void TellLinksOfDisk();
   void AimCrashes();
   void DrainLinks();
   void FinishTurn();

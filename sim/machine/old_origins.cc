@@ -1,6 +1,7 @@
 #include "sim/machine/old_origins.h"
 
 #include <algorithm>
+#include <set>
 #include "sim/check/copies.h"
 #include "sim/check/late_writes.h"
 #include "storage/keys.h"
@@ -14,24 +15,66 @@ void CopyRows(const KvImage& from, KvImage& to, const std::string& prefix) {
   to.insert(from.lower_bound(prefix), from.lower_bound(end));
 }
 
+bool HasOnlyPlainLogsOf(const OriginsRow& logs, std::uint32_t era) {
+  return std::ranges::all_of(
+      logs.origins, [era](const OriginRow& row) { return row.era == era && !row.skipped; });
+}
+
+RestoredEra EraAsIn(const OriginsRow& logs, EraId era) {
+  RestoredEra restored{era};
+  for (const OriginRow& row : logs.origins) {
+    if (row.era != era.era) continue;
+    restored.held.Raise(row.origin, row.last.seq);
+    restored.dropped.Raise(row.origin, row.dropped.seq);
+  }
+  return restored;
+}
+
+bool HasHadDamage(const Shared& shared) {
+  return shared.has_repairable_damage || !shared.damage.empty();
+}
+
 // The Raft log continues the old state, and the node has acted on no switch or change of members since.
 bool FitsRaftLog(const DiskCopy& old, const DiskCopy& now, std::uint32_t era) {
-  const auto is_plain = [era](const OriginRow& row) { return row.era == era && !row.skipped; };
   return old.generation == now.generation && old.origins.acted == now.origins.acted && old.state &&
          old.state->applied.value() >= now.logs.at({}).start &&
-         std::ranges::all_of(old.origins.origins, is_plain) &&
-         std::ranges::all_of(now.origins.origins, is_plain);
+         HasOnlyPlainLogsOf(old.origins, era) && HasOnlyPlainLogsOf(now.origins, era);
+}
+
+bool ForgetOriginsOf(Shared& shared, NodeId node, GroupId group, const OriginsRow& old,
+                     const OriginsRow& now) {
+  Eras& eras = shared.invariants.eras();
+  if (EncodeOrigins(old) == EncodeOrigins(now)) return true;
+  if (shared.promise_broken) return false;
+  if (!shared.catalogue.IsGone(group)) {
+    // The node would accept writes in an era that has ended, or forget late writes.
+    if (eras.HasEndedAfter(group, old.acted) || shared.invariants.late_writes().is_used())
+      return false;
+    if (eras.IsEventualAt(group, shared.invariants.committed(group))) {
+      const std::optional<EraId> era = eras.RestorableEra(node, group);
+      if (!era || HasHadDamage(shared) || !HasOnlyPlainLogsOf(old, era->era) ||
+          !HasOnlyPlainLogsOf(now, era->era))
+        return false;
+      ReportFork(shared, node, EraAsIn(old, *era));
+      return true;
+    }
+  }
+  for (const OriginsRow* const logs : {&old, &now}) {
+    for (const OriginRow& row : logs->origins)
+      eras.OnRestoredAfterEnd(node, {group, row.era}, EraAsIn(old, {group, row.era}).held);
+  }
+  return true;
 }
 
 }  // namespace
 
 std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity,
-                                        const DiskImage& old, DiskImage& disk) {
+                                        const StoreImages& old, StoreImages& disk) {
   std::vector<RestoredEra> restored;
   // The image may hold damage that has been repaired since.
   if (shared.catalogue.model().version() < kClusterVersion4 ||
-      !old.log.contains(GroupKey(LogTag::kOutline, kSystemGroup)) || shared.has_repairable_damage ||
-      !shared.damage.empty() || shared.promise_broken)
+      !old.log.contains(GroupKey(LogTag::kOutline, kSystemGroup)) || HasHadDamage(shared) ||
+      shared.promise_broken)
     return restored;
   const std::uint32_t seed = SeedOf(identity);
   for (const GroupId group : shared.members.groups()) {
@@ -46,18 +89,14 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
     CopyRows(old.log, disk.log, GroupKey(LogTag::kOriginEntry, group));
     CopyRows(old.map, disk.map, SpacePrefix({group, then->generation}));
     CopyRows(old.map, disk.map, TablePrefix({group, then->generation}, Table::kChanges));
-    restored.push_back({*era});
-    for (const OriginRow& row : then->origins.origins) {
-      restored.back().held.Raise(row.origin, row.last.seq);
-      restored.back().dropped.Raise(row.origin, row.dropped.seq);
-    }
+    restored.push_back(EraAsIn(then->origins, *era));
   }
   return restored;
 }
 
-bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const DiskImage& old,
-                         DiskImage& disk) {
-  if (shared.has_repairable_damage || !shared.damage.empty() || shared.promise_broken) return false;
+bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreImages& old,
+                         StoreImages& disk) {
+  if (HasHadDamage(shared) || shared.promise_broken) return false;
   const std::uint32_t seed = SeedOf(identity);
   bool has_restored = false;
   for (const GroupId group : shared.members.groups()) {
@@ -82,6 +121,33 @@ bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const DiskIma
     has_restored = true;
   }
   return has_restored;
+}
+
+void ReportFork(Shared& shared, NodeId node, const RestoredEra& restored) {
+  Mark(shared, "fork.node_restored");
+  shared.has_restored_origins = true;
+  shared.invariants.eras().OnRestored(node, restored.era, restored.held, restored.dropped);
+}
+
+bool ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
+                   const StoreImages& now) {
+  std::set<GroupId> groups;
+  for (const StoreImages* const disk : {&old, &now}) {
+    for (const auto& row : disk->log) {
+      const std::optional<LogKey> key = ParseLogKey(row.first);
+      if (key && key->tag == LogTag::kOrigins && key->group != kSystemGroup)
+        groups.insert(key->group);
+    }
+  }
+  const auto origins_on = [&](const StoreImages& disk, GroupId group) {
+    const std::optional<DiskCopy> copy =
+        ReadCopy(identity.node, {disk.log, disk.map, SeedOf(identity)}, group);
+    return copy ? copy->origins : OriginsRow();
+  };
+  return std::ranges::all_of(groups, [&](GroupId group) {
+    return ForgetOriginsOf(shared, identity.node, group, origins_on(old, group),
+                           origins_on(now, group));
+  });
 }
 
 }  // namespace quorate::sim

@@ -1,6 +1,6 @@
-// sim/machine/old_origins.h — an old copy of a disk that makes Raft forget nothing.
+// sim/machine/old_origins.h — what an old copy of a disk does to the origin logs.
 //
-// Model: the origin logs and the state of an eventual namespace are taken from an image, and all other rows stay. That is
+// Model: for a fork alone, the origin logs and the state of an eventual namespace are taken from an image, and all other rows stay. That is
 //   what a restored node has once its leaders have sent it the missing Raft entries.
 #pragma once
 #include <vector>
@@ -10,7 +10,7 @@
 
 namespace quorate::sim {
 
-struct DiskImage {
+struct StoreImages {
   KvImage log;
   KvImage map;
 };
@@ -23,9 +23,13 @@ struct RestoredEra {
 
 // Takes each namespace in `disk` back to `old` for which ADR 20 promises a repair.
 std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity,
-                                        const DiskImage& old, DiskImage& disk);
+                                        const StoreImages& old, StoreImages& disk);
 // The same for fallback logs, under the current states. Tells the checker, and returns whether any log has lost entries.
-bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const DiskImage& old,
-                         DiskImage& disk);
+bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreImages& old,
+                         StoreImages& disk);
+void ReportFork(Shared& shared, NodeId node, const RestoredEra& restored);
+// For a whole disk that goes back from `now` to `old`. Tells the checkers, or returns false if ADR 20 promises no repair.
+bool ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
+                   const StoreImages& now);
 
 }  // namespace quorate::sim

@@ -285,15 +285,14 @@ bool SimDisk::SyncFails() {
 }
 
 bool SimDisk::SyncLies() {
-  if (lies_until > shared_.now()) {
-    Inject(shared_, node_, "disk.lying_sync");
-    return true;
+  if (lies_until <= shared_.now()) {
+    const NodeFates::Strike strike =
+        fates_.Ask(NodeSite::kLyingSync, lying_sync_choice_, NowOf(lying_sync_));
+    if (healed || !strike.bits) return false;
+    fates_.Note(NodeSite::kLyingSync, strike.nth, 0);
   }
-  const NodeFates::Strike strike =
-      fates_.Ask(NodeSite::kLyingSync, lying_sync_choice_, NowOf(lying_sync_));
-  if (healed || !strike.bits) return false;
-  fates_.Note(NodeSite::kLyingSync, strike.nth, 0);
   Inject(shared_, node_, "disk.lying_sync");
+  has_lied_ = true;
   return true;
 }
 

@@ -134,6 +134,7 @@ class SimDisk {
   // Whether reads have failed for so long in this boot that the node may give up a state.
   bool has_lasting_read_errors() const { return has_lasting_read_errors_; }
   void Lie(std::int64_t until) { lies_until = std::max(lies_until, until); }
+  bool has_lied() const { return has_lied_; }
 
   // How long something that takes `ns` on a good day takes now, or when it ends if nothing finishes before.
   std::int64_t EndOf(std::int64_t ns, std::optional<StorePart> store = {});
@@ -202,6 +203,7 @@ class SimDisk {
   std::array<std::int64_t, 2> writes_fail_until_{};
   std::optional<std::int64_t> first_failed_read_;  // in this boot
   bool has_lasting_read_errors_ = false;
+  bool has_lied_ = false;
   std::int64_t log_stalled_until_ = 0;
   std::int64_t map_stalled_until_ = 0;
   std::uint64_t map_written_at_stall_ = 0;

@@ -171,6 +171,8 @@ void StepObserver::AfterStep(const Input& input) {
     if (!shared_.has_restored_origins) shared_.lag.OnStep(replica, input, now);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
+  if (const std::optional<std::string> missed = shared_.invariants.TakeMissedOldDisk())
+    shared_.BreakWritePromise(kLimitUnheardCopy.Excuse(std::string(kOverBudget) + ": " + *missed));
   if (const char* const limit =
           shared_.has_restored_origins ? shared_.invariants.eras().exceeded_fork_limit() : nullptr)
     shared_.BreakPromise(kLimitForkStart.Excuse(limit));

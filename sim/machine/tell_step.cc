@@ -67,6 +67,7 @@ std::string TellGroup(const Replica& replica, const Raft& raft) {
   if (log.first() > Index(1)) text += Cat(" first ", log.first().value());
   if (raft.configuration_index() != Index())
     text += Cat(" members ", WithCommas(Render(raft.configuration())));
+  if (raft.is_recovering()) text += " recovering";
   if (raft.needs_state()) text += " needs snapshot";
   if (raft.asleep()) text += " idle yes";
   const ModeState& mode = raft.mode();

@@ -134,6 +134,7 @@ void Wire::Send(Frame frame) {
   flight.from = shared_.EndpointOf(SenderOf(frame));
   flight.to = shared_.EndpointOf(ReceiverOf(frame));
   flight.bytes = static_cast<std::uint32_t>(ApproximateBytes(frame));
+  flight.label = shared_.invariants.LabelOf(SenderOf(frame), ReceiverOf(frame));
   flight.body = std::move(frame);
   Event event;
   event.kind = EventKind::kFrame;
@@ -186,8 +187,9 @@ bool Wire::ApplyFilters(Flight<Frame>& flight) {
   if (batch == nullptr || flight.is_delayed || net_.IsHealed(flight.from, flight.to)) return true;
   for (const MessageFilter& filter : filters_) {
     if (std::ranges::count(filter.links, DirectedLink{flight.from, flight.to}) == 0) continue;
-    BatchFrame taken{batch->from, batch->to, batch->from_conn, batch->to_conn,
-                     filter.TakeFrom(batch->messages)};
+    BatchFrame taken{
+        batch->from,  batch->to, batch->from_conn, batch->to_conn, filter.TakeFrom(batch->messages),
+        batch->synced};
     if (taken.messages.empty()) continue;
     net_.NoteTrouble(flight.from, flight.to, now + filter.delay_ns);
     if (shared_.trace.textual())
@@ -197,8 +199,8 @@ bool Wire::ApplyFilters(Flight<Frame>& flight) {
       Event event;
       event.kind = EventKind::kFrame;
       event.node = static_cast<std::uint16_t>(flight.to + 1);
-      event.slot = frames_.Put(
-          {std::move(taken), flight.from, flight.to, 0, flight.spoil, flight.sent_ns, true});
+      event.slot = frames_.Put({std::move(taken), flight.from, flight.to, 0, flight.spoil,
+                                flight.sent_ns, true, flight.label});
       shared_.queue.Push(now + filter.delay_ns, event);
     }
     if (batch->messages.empty()) return false;

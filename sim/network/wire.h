@@ -47,6 +47,8 @@ class Wire {
   std::optional<Frame> TakeFrame(std::uint32_t slot);
   std::optional<ClientCall> TakeCall(std::uint32_t slot);
   std::optional<ClientAnswer> TakeAnswer(std::uint32_t slot);
+  // Before it is taken.
+  FrameLabel LabelOf(std::uint32_t slot) { return frames_.at(slot).label; }
   // For the trace, before it is taken: "n1>n2 batch … (sent 0.125000000)".
   std::string TellFrame(std::uint32_t slot);
 
@@ -60,6 +62,7 @@ class Wire {
     std::optional<std::uint64_t> spoil;
     std::int64_t sent_ns = 0;
     bool is_delayed = false;  // by a filter
+    FrameLabel label = {};    // of a frame
   };
   template <class Body>
   void Dispatch(Slab<Flight<Body>>& slab, Flight<Body> flight, Event event);

@@ -14,6 +14,9 @@ namespace {
 
 enum class PhaseStep : std::uint64_t { kHeal, kLook };
 
+// One namespace may need a verdict on a hole, a transfer, an election and a snapshot, several times over.
+constexpr std::int64_t kRepairRounds = 4;
+
 bool SnapshotWaits(const Machine& machine) {
   if (!machine.serving()) return false;
   const GroupMap& groups = machine.replica()->groups();
@@ -113,11 +116,14 @@ bool Phases::InCore(NodeId node) const {
 
 void Phases::EnterHealing() {
   injector_.Freeze();
-  if (shared_.promise_broken) return Finish();
+  const bool is_revived = shared_.must_serve_again && !shared_.has_repairable_damage &&
+                          shared_.damage.empty() && !shared_.has_restored_origins;
+  if (shared_.promise_broken && !is_revived) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (machine->space() != Space::kEnough || machine->headroom_bytes())
       machine->SetSpace(Space::kEnough);
   }
+  if (is_revived) return EnterRevival();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
         machine->disk_faults().ReadsIntact())
@@ -146,9 +152,27 @@ void Phases::EnterHealing() {
   EnterElect();
 }
 
+void Phases::EnterRevival() {
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    core_.push_back(machine->id());
+    HealNode(*machine);
+    waiting_since_ = std::max({waiting_since_, shared_.now(), machine->disk().busy_until()});
+  }
+  HealLinks();
+  clients_.Hold(core_);
+  const auto [entries, chunks] = Backlog();
+  deadline_ = waiting_since_ +
+              kRepairRounds *
+                  (bounds_.leader_ns + ConvergenceBound(bounds_, shared_.config, entries, chunks));
+  phase_ = Phase::kRevive;
+  revival_.emplace(machines_);
+  PollAgain(poll_ns_);
+}
+
 void Phases::EnterElect() {
-  const bool repairs =
-      (shared_.has_repairable_damage || shared_.has_restored_origins) && phase_ == Phase::kChaos;
+  const bool repairs = (shared_.has_repairable_damage || shared_.has_restored_origins ||
+                        shared_.budget.CountOf(Hurt::kRecovering) > 0) &&
+                       phase_ == Phase::kChaos;
   phase_ = repairs ? Phase::kRepair : Phase::kElect;
   // What disks had begun before ends when it was to end: whoever leads now may have to give way to it, outside the
   // core, too.
@@ -161,8 +185,6 @@ void Phases::EnterElect() {
   deadline_ = busy_until_ + bounds_.leader_ns;
   const auto [entries, chunks] = Backlog();
   catch_up_ns_ = ConvergenceBound(bounds_, shared_.config, entries, chunks);
-  // One namespace may need a verdict on a hole, a transfer, an election and a snapshot, several times over.
-  constexpr std::int64_t kRepairRounds = 4;
   if (repairs) deadline_ += kRepairRounds * (bounds_.leader_ns + catch_up_ns_) + AheadOfTime();
   if (shared_.trace.textual()) {
     std::string names;
@@ -217,6 +239,20 @@ std::optional<std::string> Phases::MissingForkRepair() const {
     if (!shared_.invariants.eras().AreOnOneBranch({group, era}, members))
       return absl::StrCat("the members of group ", group.value(),
                           " have different branches of a forked log");
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> Phases::MissingRecovery() const {
+  for (const NodeId node : core_) {
+    if (!IsRecovering(node) || !At(node).serving()) continue;
+    for (const GroupId group : Groups()) {
+      const Raft* const raft = At(node).replica()->group(group);
+      if (!shared_.members.IsSureMember(group, node) || CannotKnow(group, node)) continue;
+      if (shared_.invariants.IsRecovering(node, group) ||
+          (raft != nullptr && raft->is_recovering()))
+        return absl::StrCat(NodeName(node), " is still recovering in group ", group.value());
+    }
   }
   return std::nullopt;
 }
@@ -294,6 +330,12 @@ bool Phases::LookAtRepair() {
     if (shared_.lost_groups.size() > before) return false;
   }
   ExpectBy(Check::kRepairInTime, missing, deadline_);
+  if (missing) return false;
+  if (std::ranges::any_of(core_,
+                          [this](NodeId node) { return At(node).disk_faults().was_restored(); })) {
+    missing = MissingRecovery();
+    ExpectBy(Check::kRecoveryEnds, missing, deadline_);
+  }
   if (missing || !shared_.has_restored_origins) return !missing;
   missing = MissingForkRepair();
   ExpectBy(Check::kOneBranch, missing, deadline_);
@@ -673,8 +715,12 @@ bool Phases::AwaitsLeasesOrTrims() {
 
 void Phases::Look() {
   // A disk has forgotten something: nothing is due any more, now or ever.
-  if (shared_.promise_broken && phase_ != Phase::kChaos) return Finish();
-  if (may_lose_quorum_ && phase_ != Phase::kDone && !HoldLoggedQuorums(core_)) return GiveUp(core_);
+  if (shared_.promise_broken && phase_ != Phase::kChaos && phase_ != Phase::kRevive)
+    return Finish();
+  if (may_lose_quorum_ && phase_ != Phase::kDone) {
+    if (!HoldLoggedQuorums(core_)) return GiveUp(core_);
+    if (GiveUpRecovery(core_)) return;
+  }
   const bool late = shared_.now() >= deadline_;
   if (phase_ == Phase::kServe || phase_ == Phase::kSettle) LookForSplitVotes();
   switch (phase_) {
@@ -729,6 +775,13 @@ void Phases::Look() {
       if (final_checks_ && !final_checks_->Poll()) return PollAgain(poll_ns_ / 2);
       phase_ = Phase::kDone;
       return;
+    case Phase::kRevive: {
+      const std::optional<std::string> missing = revival_->Poll();
+      ExpectBy(Check::kOldClusterServes, missing, deadline_);
+      if (!missing) Mark(shared_, "old_disk.cluster_served_again");
+      if (!missing || late) return Finish();
+      break;
+    }
     case Phase::kDone:
       return;
   }

@@ -20,7 +20,8 @@
 //   (q and n are those of each group; whoever does not vote in a group can never lead it.)
 // Members of a group are owed what is said here, listeners too: whoever was put out may be left behind, serves nobody,
 //   and must do no harm. A joint state that waits for an order to be left is no reason to wait.
-// Once a disk has broken its word (sim/check/over_budget.h) nothing is healed and nothing is due.
+// Once a disk has broken its word (sim/check/over_budget.h) nothing is healed and nothing is due, except that a cluster with old
+//   disks has to serve again (revival.h, OLD-7). A recovering node completes no majority of the core, and has to recover (OLD-6).
 // Violations: LIVE-1 no leader in time · LIVE-3 the core does not become equal in time · LIVE-4 nothing is
 //   done though somebody asks and all was well for long enough, or a quorum stands still that is well · LIVE-7 a switch does not end · I-19 it goes in circles · SCAN-1 a state's digest is not that of its content ·
 //   SCAN-2 a state is not what the committed log makes · SCAN-3 a store holds what nothing points to. (LIVE-2: clients.h.)
@@ -43,6 +44,7 @@
 #include "sim/phases/availability.h"
 #include "sim/phases/final_checks.h"
 #include "sim/phases/resource_meter.h"
+#include "sim/phases/revival.h"
 #include "sim/phases/serving.h"
 #include "sim/shared/liveness.h"
 #include "sim/shared/shared.h"
@@ -79,12 +81,14 @@ class Phases {
     kServe,
     kSettle,
     kFinal,
+    kRevive,
     kDone
   };
 
   void HealAt(std::int64_t at);
   void EnterHealing();
   void EnterElect();
+  void EnterRevival();
   void ExpectBy(Check check, const std::optional<std::string>& missing, std::int64_t deadline);
   // Returns whether the phase is over.
   bool LookAtRepair();
@@ -92,6 +96,13 @@ class Phases {
   // Returns whether a namespace that would be left out still gets time.
   bool LeaveOutLostGroups();
   std::optional<std::string> MissingForkRepair() const;
+  std::optional<std::string> MissingRecovery() const;
+  bool IsRecovering(NodeId node) const;
+  // Whether the nodes are a quorum of each of these voter sets, in every group: a majority without the recovering ones, or all.
+  bool HoldQuorums(const std::vector<NodeId>& nodes,
+                   decltype(&Members::VoterSets) sets = &Members::VoterSets) const;
+  // Ends the run if the nodes are a majority, but cannot complete a recovery.
+  bool GiveUpRecovery(const std::vector<NodeId>& able);
   void LookForSplitVotes();
   std::optional<std::string> MissingReadiness();
   void ChooseCore();
@@ -191,6 +202,7 @@ class Phases {
   Choice core_choice_;
   std::size_t cores_tried_ = 0;  // of those that are written
   std::optional<FinalChecks> final_checks_;
+  std::optional<Revival> revival_;
   Counters scenario_marks_;
 };
 

@@ -48,6 +48,29 @@ bool Phases::HoldLoggedQuorums(const std::vector<NodeId>& nodes) const {
                                  &Members::LoggedVoterSets);
 }
 
+bool Phases::IsRecovering(NodeId node) const {
+  return shared_.budget.Is(shared_.EndpointOf(node), Hurt::kRecovering);
+}
+
+bool Phases::HoldQuorums(const std::vector<NodeId>& nodes,
+                         decltype(&Members::VoterSets) sets) const {
+  const auto is_there = [&](NodeId node) { return std::ranges::count(nodes, node) > 0; };
+  const auto counts = [&](NodeId node) { return is_there(node) && !IsRecovering(node); };
+  return std::ranges::all_of(shared_.members.groups(), [&](GroupId group) {
+    return std::ranges::all_of((shared_.members.*sets)(group), [&](const NodeSet& voters) {
+      return HasMajority(voters, counts) || std::ranges::all_of(voters, is_there);
+    });
+  });
+}
+
+bool Phases::GiveUpRecovery(const std::vector<NodeId>& able) {
+  if (HoldQuorums(able, &Members::LoggedVoterSets)) return false;
+  shared_.BreakPromise(kLimitLostQuorum.Excuse(std::string(kOverBudget) +
+                                               ": a recovery needs a voter that is lost for good"));
+  Finish();
+  return true;
+}
+
 void Phases::ChooseCore() {
   core_.clear();
   std::vector<NodeId> able;
@@ -56,12 +79,9 @@ void Phases::ChooseCore() {
         machine->damaged() || shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged);
     if (!is_damaged) able.push_back(machine->id());
   }
-  const auto suffice = [this](const std::vector<NodeId>& nodes) {
-    return shared_.members.Suffice(
-        [&](NodeId node) { return std::find(nodes.begin(), nodes.end(), node) != nodes.end(); });
-  };
   if (!HoldLoggedQuorums(able)) return GiveUp(able);
-  may_lose_quorum_ = !suffice(able);
+  if (GiveUpRecovery(able)) return;
+  may_lose_quorum_ = !HoldQuorums(able);
   // A repair may need any node's copy, and a program's check must see the eventual writes of every node.
   if (shared_.has_repairable_damage || shared_.has_restored_origins ||
       shared_.invariants.has_any_diverged() || may_lose_quorum_ || shared_.config.has_programs()) {
@@ -78,14 +98,14 @@ void Phases::ChooseCore() {
   // In an aimed run, the others have to finish without the nodes that are down.
   std::vector<NodeId> running = able;
   std::erase_if(running, [this](NodeId node) { return !At(node).running(); });
-  if (shared_.config.aim.is_on() && running != able && suffice(running)) {
+  if (shared_.config.aim.is_on() && running != able && HoldQuorums(running)) {
     able = std::move(running);
   } else if (core_choice_.Below(2) == 0) {
     // As few as it takes.
     std::vector<NodeId> few;
     for (const NodeId node : able) {
       few.push_back(node);
-      if (suffice(few)) break;
+      if (HoldQuorums(few)) break;
     }
     able = std::move(few);
   }
@@ -102,9 +122,7 @@ std::vector<NodeId> Phases::ScriptedCore(const std::vector<NodeId>& able) {
   const bool can = std::all_of(core.begin(), core.end(), [&](NodeId node) {
     return std::find(able.begin(), able.end(), node) != able.end();
   });
-  const bool suffices = shared_.members.Suffice(
-      [&](NodeId node) { return std::find(core.begin(), core.end(), node) != core.end(); });
-  return can && suffices ? core : able;
+  return can && HoldQuorums(core) ? core : able;
 }
 
 void Phases::GiveUp(const std::vector<NodeId>& able) {

@@ -16,7 +16,7 @@ bool Phases::WasSound(NodeId node) {
   const bool same_life = boots == machine.boots();
   boots = machine.boots();
   return same_life && machine.serving() && !machine.paused() && !machine.disk().full &&
-         machine.space() == Space::kEnough && !machine.NeedsRepair() &&
+         machine.space() == Space::kEnough && !machine.NeedsRepair() && !IsRecovering(node) &&
          machine.disk().troubled_until() < shared_.now() - LookEvery();
 }
 

@@ -157,6 +157,8 @@ void ServingMonitor::LookAtDamage(const Machine& machine, const Raft& raft) {
   const bool has_diverged = raft.state_fault() == StateFault::kDiverged ||
                             (era != nullptr && era->state().has_diverged());
   if (is_lost) ExpectAlarm(machine, "state_lost");
+  if (raft.is_recovering() && raft.configuration().IsMember(machine.id()))
+    ExpectAlarm(machine, "old_disk");
   if (has_diverged) ExpectAlarm(machine, "replica_diverged");
   if (era != nullptr && !era->branches().forks().empty()) ExpectAlarm(machine, "origin_forked");
   if (!raft.replays() && !has_diverged && !replica.removal().is_removed()) return;

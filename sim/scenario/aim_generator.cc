@@ -73,10 +73,12 @@ class AimGenerator {
   void DrawCluster(const std::vector<std::string>& steps) {
     const bool needs_spare = std::ranges::any_of(steps, [this](const std::string& step) {
       return ProtocolOf(step) == "member_change" ||
-             (ProtocolOf(step) == "absence" && dice_.OneIn(4));
+             ((ProtocolOf(step) == "absence" || ProtocolOf(step) == "old_disk") && dice_.OneIn(4));
     });
     const std::uint32_t spares = Fix("cluster.spares", needs_spare ? 1 : 0);
-    const auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
+    auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
+    // Among three voters, a majority without the recovering node is all the others.
+    if (ProtocolOf(steps.front()) == "old_disk" && dice_.OneIn(4)) voters = 5;
     run_.nodes = Fix("cluster.nodes", std::min(voters + spares, 9U));
     run_.voters = run_.nodes - std::min(spares, run_.nodes - 1);
     run_.subject = run_.AnyVoter();

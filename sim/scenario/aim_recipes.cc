@@ -6,6 +6,7 @@
 #include "sim/scenario/aim_absence.h"
 #include "sim/scenario/aim_fallback.h"
 #include "sim/scenario/aim_handicaps.h"
+#include "sim/scenario/aim_old_disk.h"
 
 namespace quorate::sim {
 namespace {
@@ -15,7 +16,7 @@ bool IsFirstProtocol(const AimedRunDraft& run) { return run.scenario.aim.plan.em
 bool HasFork(const AimedRunDraft& run) {
   return std::ranges::any_of(run.scenario.schedule, [](const ScheduleEntry& entry) {
     const auto* const crash = std::get_if<CrashAction>(&entry.action);
-    return crash != nullptr && crash->lose == Loss::kOrigins;
+    return crash != nullptr && (crash->lose == Loss::kOrigins || crash->lose == Loss::kImage);
   });
 }
 
@@ -304,7 +305,7 @@ std::int64_t StartUpgrade(AimedRunDraft& run) {
   // Until then, a restart may also roll a node back.
   const std::int64_t undecided_ns = run.dice.OneIn(2) ? run.Timeouts(2, 4) : 0;
   run.settings.Set("cluster.old_release_until", run.now_ns + undecided_ns);
-  run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,5,5]})");
+  run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,6,6]})");
   AimedRunDraft later = run;
   for (; later.now_ns < run.now_ns + undecided_ns; later.now_ns += run.timeout_ns / 2) {
     const NodeId node = run.AnyVoter();
@@ -438,6 +439,7 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"absence", 4, kAny, StartAbsence},
       {"collection", 2, kAny, StartCollection},
       {"fork_repair", 14, kFirst, StartForkRepair},
+      {"old_disk", 10, kFirst, StartOldDisk},
       {"fallback", 4, kOnce, StartFallbackOutage},
       {"rebuild", 4, kOnce, StartRebuild},
       {"log_repair", 3, kAny, StartLogRepair},

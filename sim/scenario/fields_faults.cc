@@ -245,7 +245,7 @@ void AddProcessFields(std::vector<Field>& fields) {
       "start.");
   Add(fields, "process.old_image", PerNodeOrLink{Into(Process, &ProcessConfig::old_image_parts)},
       Chance("0"),
-      "Share of crashes that undetectably restore the node's disk from its last image. Requires "
+      "Share of crashes that restore the node's whole disk from its last image. Requires "
       "budget.over_budget.");
   Add(fields, "process.image_every", PerNodeOrLink{Into(Process, &ProcessConfig::image_mtbf_ns)},
       {Unit::kDuration, "\"1s\"", Milliseconds(1).ns, kHour},
@@ -280,8 +280,9 @@ void AddProcessFields(std::vector<Field>& fields) {
                      "within it; fixed or scheduled ones that exceed it are refused.");
   bound.words = {{"none", 0}, {"enforce", Milliseconds(500).ns}};
   Add(fields, "budget.over_budget", YesOrNo{[](RunConfig&, bool) {}}, {Unit::kWord, "false", 0, 0},
-      "Allows faults that Raft cannot tolerate: wiping all nodes, old disk images and lying syncs. "
-      "Once a disk loses durable data, only the checks of single processes apply.");
+      "Allows faults that Raft may not tolerate: wiping all nodes, old disk images and lying "
+      "syncs. "
+      "Once a disk loses durable data unnoticed, only the checks of single processes apply.");
 }
 
 }  // namespace quorate::sim

@@ -2,12 +2,12 @@
 //
 // Model: for each node what is wrong with it now. Every random fault that takes a node out of service asks here
 //   before it strikes, so that the limit holds by construction; scheduled ones do not ask, but are counted. A
-//   damaged node (its disk is not to be trusted) is so until that damage is gone. Disks that forget unseen (old
-//   images, syncs that lie) hurt nobody in this sense: see sim/check/over_budget.h. Damage that was written over is
+//   damaged node (its disk is not to be trusted) is so until that damage is gone. Syncs that lie hurt nobody in
+//   this sense: see sim/check/over_budget.h. Damage that was written over is
 //   none any more as soon as a process has started that never saw it.
 //   Wall clocks have a limit of their own: each is read through `ClockBudget`, whatever it began with, however fast
 //   it runs and whatever was done to it, by chance or by order.
-// Invariants: random faults leave at most `most` nodes down, paused, failed or damaged at once, and at most
+// Invariants: random faults leave at most `most` nodes down, paused, failed, damaged or recovering at once, and at most
 //   `most_wiped` of them wiped. No wall clock shows a time that is further from true time than its limit.
 // Units of clocks: virtual nanoseconds, below 2^62.
 // Errors: none.
@@ -23,9 +23,10 @@ namespace quorate::sim {
 enum class Hurt : std::uint8_t {
   kDown = 1,  // no process
   kPaused = 2,
-  kFailed = 4,   // its disk failed an operation: the process will end by itself
-  kDamaged = 8,  // its disk holds something else than what was written
-  kWiped = 16,   // its disk holds nothing; damaged, too
+  kFailed = 4,       // its disk failed an operation: the process will end by itself
+  kDamaged = 8,      // its disk holds something else than what was written
+  kWiped = 16,       // its disk holds nothing; damaged, too
+  kRecovering = 32,  // its disk is an old copy, and it has not recovered yet
 };
 
 class ClockBudget {

@@ -112,12 +112,19 @@ bool Shared::MayFail(GroupId group, std::int64_t sent_ns) const {
 
 void Shared::BreakPromise(std::string_view why) {
   if (config.checks.all_after_data_loss) return injected.Add("promise.broken");
+  must_serve_again = false;
   if (std::exchange(promise_broken, true)) return;
   broken_by =
       std::string(why) + "; most checks were off from event " + std::to_string(verdicts.event());
   verdicts.Ignore(config.checks.ignored | ChecksThatRestOnDisks());
   injected.Add("promise.broken");
   if (trace.textual()) trace.Say(broken_by);
+}
+
+void Shared::BreakWritePromise(std::string_view why) {
+  if (promise_broken) return;
+  BreakPromise(why);
+  must_serve_again = promise_broken;
 }
 
 }  // namespace quorate::sim

@@ -92,6 +92,8 @@ struct Shared {
   }
   // A fault has exceeded what the product promises to survive. Most checks end here, and the run is excused for this reason.
   void BreakPromise(std::string_view why = kOverBudget);
+  // The same, but the cluster still has to serve again, unless another fault breaks a promise.
+  void BreakWritePromise(std::string_view why);
   // Whether a request to the healed cluster may fail or time out: its namespace is lost, or an election that it has met
   // took several terms. I-19 limits those.
   bool MayFail(GroupId group, std::int64_t sent_ns) const;
@@ -138,6 +140,7 @@ struct Shared {
   std::uint64_t events = 0;
   bool promise_broken = false;
   std::string broken_by;
+  bool must_serve_again = false;  // although the promise is broken
   bool has_restored_origins = false;
   // A state store is read for watches, leases, long reads or procedures, and not by a host.
   bool is_in_service = false;

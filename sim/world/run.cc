@@ -77,7 +77,8 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
       seen = CheckHistory(world, config);
   } catch (const RunAborted& aborted) {
     if (!shared.verdicts.found())
-      shared.verdicts.Report(Check::kAssertion, TextOf(aborted.failure));
+      shared.verdicts.Report(shared.must_serve_again ? Check::kOldClusterServes : Check::kAssertion,
+                             TextOf(aborted.failure));
   }
   result.checked = world.Checked();
   result.injected = world.Injected();

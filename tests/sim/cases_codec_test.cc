@@ -41,6 +41,7 @@ RC_GTEST_PROP(CaseCodec, EveryKindOfInputComesBackAsItWas, ()) {
 RC_GTEST_PROP(CaseCodec, RecoveredStateComesBackAsItWas, ()) {
   Recovered recovered = AnyRecovered();
   recovered.sizes.resize(AnySize(2), {GroupId(1), 2, OriginId(3), {4, 5}});
+  recovered.past_boots.resize(AnySize(2), {BootNumber(6), PersistSeq(7)});
   const absl::StatusOr<Recovered> back = DecodeRecovered(EncodeRecovered(recovered));
   RC_ASSERT(back.ok());
   RC_ASSERT(*back == recovered);
@@ -118,6 +119,7 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
       {DiskSpace{Space::kLow, 5}, "07010105"},
       {StateBacklog{true}, "1701"},
       {LogDamaged{}, "18"},
+      {OldDisk{NodeId(1), {BootNumber(2), PersistSeq(3)}}, "1b010203"},
       {StateDamaged{GroupId(2), Generation(3)}, "190203"},
       {RebuildStepDone{PortRequest(1), GroupId(2), true, false, Payload("x"), {at}},
        "1a010201000178ac0204" + steady + "00"},

@@ -138,7 +138,8 @@ class Play {
   void SetHardState(std::uint32_t node, std::uint64_t term, std::uint32_t vote) {
     view(node).term = Term(term);
     view(node).vote = NodeId(vote);
-    Write(node, quorate::SetHardState{kGroup, {Term(term), NodeId(vote)}});
+    Write(node,
+          quorate::SetHardState{kGroup, {Term(term), NodeId(vote), view(node).is_recovering}});
   }
   void Campaign(std::uint32_t node, std::uint64_t term) {
     SetHardState(node, term, node);
@@ -304,7 +305,7 @@ class Play {
   RecoveredGroup OnDisk(std::uint32_t node) const {
     const Player& player = nodes_.at(node);
     RecoveredGroup group = Fresh();
-    group.hard = {player.view.term, player.view.vote};
+    group.hard = {player.view.term, player.view.vote, player.view.is_recovering};
     group.last = player.view.last.index;
     for (std::size_t i = 0; i < player.log.size(); ++i) {
       if (group.terms.empty() || group.terms.back().term != player.log[i].term) {

@@ -42,6 +42,29 @@ TEST_F(ClusterVersionCheck, ANewRecordNeedsTheRaisedVersion) {
   EXPECT_EQ(found(), "VER-1");
 }
 
+TEST_F(ClusterVersionCheck, WatermarksAndRecoveriesNeedVersion7) {
+  const auto send = [](Message message) {
+    return Send{kB, LinkSession(1), {}, {kDefaultNamespace, std::move(message)}};
+  };
+  AppendReply reply{};
+  reply.is_recovering = true;
+  Heartbeat heartbeat;
+  heartbeat.items.emplace_back().ends_recovery = true;
+  const Effects effects = {
+      Persist{PersistSeq(1), {SetPastBoots{}}},
+      Persist{PersistSeq(1), {SetHardState{kDefaultNamespace, {Term(1), kA, true}}}}, send(reply),
+      send(heartbeat)};
+  for (const Effect& effect : effects) {
+    for (const ClusterVersion committed : {kClusterVersion6, kClusterVersion7}) {
+      Verdicts verdicts;
+      UpgradeCheck(verdicts).OnStep(replica_, Wakeup{}, {effect}, committed);
+      EXPECT_EQ(verdicts.found(), committed == kClusterVersion6);
+    }
+  }
+  check_.OnBatchLeft(replica_, {kA, kB, {}, {}, {}, PersistSeq(1)});
+  EXPECT_EQ(found(), "VER-1");
+}
+
 TEST_F(ClusterVersionCheck, ATransactionNeedsVersion3) {
   const std::string envelope = EncodeEnvelope(SessionId(1), SessionSeq(1),
                                               EncodeCommand(Transactions{}), 0, {}, SizeLimits{});

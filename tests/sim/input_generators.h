@@ -24,6 +24,7 @@ List Some(std::size_t most, const Make& make) {
 }
 
 inline Duration AnyDuration() { return {static_cast<std::int64_t>(AnyU64())}; }
+inline Watermark AnyWatermark() { return {Any<BootNumber>(), Any<PersistSeq>()}; }
 inline EntryList AnyEntries() { return Some<EntryList>(4, AnyEntry); }
 
 inline FrameReceived AnyFrameReceived() {
@@ -101,7 +102,7 @@ inline constexpr std::size_t kInputKinds = std::variant_size_v<Input>;
 
 // Requires: kind < kInputKinds. The kinds have the order of `Input`.
 inline Input InputOfKind(std::size_t kind) {
-  static_assert(kInputKinds == 26, "draw the new kind of input too");
+  static_assert(kInputKinds == 27, "draw the new kind of input too");
   switch (kind) {
     case 0:
       return LinkUp{Any<NodeId>(), Any<BootNumber>(), Any<LinkSession>()};
@@ -169,12 +170,14 @@ inline Input InputOfKind(std::size_t kind) {
       return RebuildStepDone{Any<PortRequest>(), Any<GroupId>(),
                              AnyFlag(),          AnyFlag(),
                              AnyPayload(),       {AnyEntryId(), AnyModeState(), AnyVector()}};
+    case 26:
+      return OldDisk{Any<NodeId>(), AnyWatermark()};
     default:
       UNREACHABLE("kind of input");
   }
 }
 
-inline HardState AnyHardState() { return {Any<Term>(), Any<NodeId>()}; }
+inline HardState AnyHardState() { return {Any<Term>(), Any<NodeId>(), AnyFlag()}; }
 
 inline LogStart AnyLogStart() {
   return {Any<Generation>(), AnyEntryId(),   Any<Index>(), AnyConfiguration(),
@@ -223,7 +226,7 @@ inline Recovered AnyRecovered() {
 inline constexpr std::size_t kRecordKinds = std::variant_size_v<LogRecord>;
 
 inline LogRecord RecordOfKind(std::size_t kind) {
-  static_assert(kRecordKinds == 16, "draw the new kind of record too");
+  static_assert(kRecordKinds == 17, "draw the new kind of record too");
   switch (kind) {
     case 0:
       return BootRecord{Any<BootNumber>()};
@@ -264,6 +267,8 @@ inline LogRecord RecordOfKind(std::size_t kind) {
     case 15:
       return AdoptOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
                          AnyOriginPlace()};
+    case 16:
+      return SetPastBoots{Some<std::vector<Watermark>>(3, AnyWatermark)};
     default:
       UNREACHABLE("kind of record");
   }

@@ -88,6 +88,8 @@ sim_tests = [
   'every_fault_test',
   'check_late_writes_test',
   'check_outages_test',
+  'check_old_disk_test',
+  'world_old_disk_test',
 ]
 
 sources = []

@@ -44,6 +44,7 @@ void Checkers::OnBoot(GhostNode& node, const Recovered& recovered, BootNumber bo
   leaders.OnBoot(node);
   links.OnBoot(node.id);
   machines.OnBoot(node);
+  old_disks.OnBoot(node.id);
   requests.OnBoot(node.id);
   retention.OnBoot(node);
   snapshots.OnBoot(node);
@@ -59,6 +60,7 @@ void Checkers::OnCrash(GhostNode& node, PersistSeq surviving) {
   for (std::uint32_t slot = 0; slot < cluster.groups().size(); ++slot)
     switch_marks.OnCrash(node.id, cluster.groups()[slot], leaders.Latest(slot) == node.id);
   standings.OnCrash(node.id);
+  old_disks.OnDurable(node, surviving);
   MakeDurable(node, surviving);
   recovery.MarkLostWrites(node);
   node.Crash();
@@ -67,6 +69,7 @@ void Checkers::OnCrash(GhostNode& node, PersistSeq surviving) {
 void Checkers::OnDurable(GhostNode& node, PersistSeq upto) {
   recovery.OnDurable(node);
   eras.OnDurable(node.id, upto);
+  old_disks.OnDurable(node, upto);
   node.disk.SetDurable(upto);
   MakeDurable(node, upto);
 }
@@ -100,6 +103,7 @@ void Checkers::OnStep(const ObservedStep& step, const Effects& effects) {
     node.disk.Wrote(persist->seq);
   }
   if (node.disk.durable_upto() != PersistSeq()) MakeDurable(node, node.disk.durable_upto());
+  old_disks.OnStep(step);
   for (const GroupView& view : step.views) OnView(step, node.ReplicaOf(view.group), view);
   for (const Effect& effect : effects) OnEffect(step, effect);
   if (!step.whole.stopped && step.input != nullptr) {
@@ -204,8 +208,8 @@ void Checkers::OnRecord(const ObservedStep& step, PersistSeq seq, const LogRecor
                     },
                     [&](const DropGroup& r) { node.ReplicaOf(r.group).Drop(seq); },
                     [&](const AppendOrigin& r) { switch_marks.OnWrite(node.id, r); },
-                    Skip<BootRecord, MarkRemoved, SetTimeFloor, RepairOrigin, AdoptOrigin,
-                         DropOriginPrefix, ActInMode, DropEra>()};
+                    Skip<BootRecord, SetPastBoots, MarkRemoved, SetTimeFloor, RepairOrigin,
+                         AdoptOrigin, DropOriginPrefix, ActInMode, DropEra>()};
   std::visit(route, record);
 }
 
@@ -213,6 +217,7 @@ void Checkers::OnView(const ObservedStep& step, const GhostReplica& replica,
                       const GroupView& view) {
   log.OnView(step, replica, view);
   commits.OnView(step, replica, view);
+  old_disks.OnView(replica, view);
   if (replica.has_view) {
     CheckNothingDecreases(replica, view);
     snapshots.OnView(replica, view);

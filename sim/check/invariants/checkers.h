@@ -8,6 +8,7 @@
 #include "sim/check/invariants/damage.h"
 #include "sim/check/invariants/links.h"
 #include "sim/check/invariants/log.h"
+#include "sim/check/invariants/old_disks.h"
 #include "sim/check/invariants/recovery.h"
 #include "sim/check/invariants/requests.h"
 #include "sim/check/invariants/retention.h"
@@ -40,6 +41,7 @@ class Checkers {
   PromiseCheck promises;
   LeaderCheck leaders{promises};
   LogCheck log{leaders, dates};
+  OldDiskCheck old_disks;
   RecoveryCheck recovery;
   RequestCheck requests;
   RetentionCheck retention;

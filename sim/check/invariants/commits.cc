@@ -31,11 +31,15 @@ void ExpectOnQuorum(const GhostReplica& leader, Check check, Index index,
                     const Configuration* configuration) {
   if (configuration == nullptr || leader.ghost.dropped) return;
   const std::optional<std::uint64_t> prefix = leader.written().PrefixAt(index);
-  const bool durable = IsGhostQuorum(*configuration, [&](NodeId voter) {
-    return leader.PrefixOf(leader.Peer(voter).durable(), index) == prefix;
-  });
-  leader.Expect(check, durable, "commits ", index, " which no quorum of ", *configuration,
-                " holds durably");
+  const auto holds = [&](NodeId voter) { return leader.Peer(voter).HoldsOrForgot(index, prefix); };
+  const auto counts = [&](NodeId voter) {
+    return leader.Peer(voter).CountsAsHolder(index, prefix);
+  };
+  leader.Expect(check, IsGhostQuorum(*configuration, holds), "commits ", index,
+                " which no quorum of ", *configuration, " holds durably");
+  leader.Expect(Check::kRecoveringNodeDoesNotCount,
+                IsQuorumDespiteRecovery(*configuration, holds, counts), "commits ", index,
+                " only with the acknowledgement of a recovering node");
 }
 
 void ExtendCommitted(const GhostReplica& leader, Index to, Term term) {

@@ -43,15 +43,21 @@ void CheckPeerProgress(const GhostReplica& leader, const GroupView& view) {
            peer.in_flight_last == Index() || peer.in_flight_last == Before(peer.next),
            "has messages in flight up to ", peer.in_flight_last);
     const Index was = same_leadership ? MatchIn(leader.last_view, peer.node) : Index();
-    expect(Check::kProgress, peer.match >= was, "matched ", was, " before");
-    if (peer.match == was) continue;
     const GhostReplica& follower = leader.Peer(peer.node);
+    Term forgotten_term;
+    for (const ForgottenLog& log : follower.forgotten)
+      forgotten_term = std::max(forgotten_term, log.image.hard.term);
+    expect(Check::kProgress, peer.match >= was || forgotten_term >= view.term, "matched ", was,
+           " before");
+    if (peer.match == was) continue;
     const GroupImage& disk = follower.durable();
     // A peer in a later term may have truncated what it acknowledged: it will never vote in this one.
-    if (leader.ghost.dropped || follower.node.wiped || disk.hard.term > view.term) continue;
+    if (leader.ghost.dropped || follower.node.wiped ||
+        std::max(disk.hard.term, forgotten_term) > view.term)
+      continue;
     if (peer.match < leader.ghost.forgotten()) continue;  // every log begins after it
     const std::optional<std::uint64_t> own = leader.PrefixOf(leader.written(), peer.match);
-    expect(Check::kMatchIsDurable, own && own == follower.PrefixOf(disk, peer.match),
+    expect(Check::kMatchIsDurable, own && follower.HoldsOrForgot(peer.match, own),
            "holds durably only up to ", disk.last(), ", or a different entry there");
   }
 }

@@ -31,6 +31,30 @@ bool GhostReplica::HasWrittenCommitted(Index index) const {
   return committed != nullptr && written().PrefixAt(index) == committed->prefix;
 }
 
+bool GhostReplica::HasNewCommittedEntry() const {
+  const GroupImage& image = written();
+  Index last = std::min(image.last(), ghost.committed());
+  while (last > image.start().entry.index && !HasWrittenCommitted(last)) last = Before(last);
+  const std::optional<Term> term = image.TermAt(last);
+  if (!term || last == Index()) return false;
+  const std::map<Term, Index>& newest = forgotten.back().newest;
+  return !newest.contains(*term) || last > newest.at(*term);
+}
+
+bool GhostReplica::HoldsOrForgot(Index index, std::optional<std::uint64_t> prefix) const {
+  return PrefixOf(durable(), index) == prefix ||
+         std::ranges::any_of(forgotten, [&](const ForgottenLog& log) {
+           return PrefixOf(log.image, index) == prefix;
+         });
+}
+
+bool GhostReplica::CountsAsHolder(Index index, std::optional<std::uint64_t> prefix) const {
+  return (PrefixOf(durable(), index) == prefix && !IsRecovering()) ||
+         std::ranges::any_of(forgotten, [&](const ForgottenLog& log) {
+           return !log.was_recovering && PrefixOf(log.image, index) == prefix;
+         });
+}
+
 void GhostReplica::Drop(PersistSeq seq) {
   ghost.dropped = dropped = true;
   has_view = false;
@@ -74,6 +98,16 @@ void GhostNode::Crash() {
   for (const auto& replica : replicas) replica->has_view = false;
 }
 
+void GhostNode::Restore() {
+  REQUIRE(copy.has_value());
+  for (std::uint32_t slot = 0; slot < cluster.groups().size(); ++slot) {
+    GhostReplica& replica = ReplicaIn(slot);
+    replica.forgotten.push_back(
+        {replica.durable(), replica.IsRecovering(), replica.ghost.newest()});
+  }
+  disk.Restore(*copy);
+}
+
 std::optional<std::uint32_t> GhostCluster::FindSlot(GroupId group) const {
   const auto found = std::ranges::find(groups_, group);
   if (found == groups_.end()) return std::nullopt;
@@ -88,6 +122,9 @@ void GhostCluster::ForgetCompacted(std::uint32_t slot) {
     const GroupImage& written = node->disk.written(slot);
     if (!durable.exists || !written.exists) return;  // it may still receive the first entries
     least = std::min({least, durable.start().entry.index, written.start().entry.index});
+    if (!node->copy) continue;
+    if (slot >= node->copy->size()) return;
+    least = std::min(least, (*node->copy)[slot].start().entry.index);
   }
   ghosts_[slot].ForgetBelow(least);
 }

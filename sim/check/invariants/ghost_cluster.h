@@ -3,8 +3,10 @@
 // Model: nodes, groups, and a replica for each pair of them. Each is created on first use and never
 //   moves. State that only one check needs belongs to that check.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -21,6 +23,13 @@ namespace quorate::sim {
 
 class GhostCluster;
 struct GhostNode;
+
+// What a replica held durably when its disk was replaced by an old copy. Its acknowledgements may still count.
+struct ForgottenLog {
+  GroupImage image;
+  bool was_recovering;
+  std::map<Term, Index> newest;  // the last entry of each term that existed anywhere
+};
 
 // One group at one node.
 struct GhostReplica : Reporter {
@@ -41,6 +50,13 @@ struct GhostReplica : Reporter {
   bool HasWrittenCommitted(Index index) const;
   // Messages may still leave then, but the writes that they depended on are gone.
   bool IsDroppedDurably() const { return dropped && !durable().exists; }
+  // It was restored, and its written log has no committed entry that was created since.
+  bool IsRecovering() const { return !forgotten.empty() && !HasNewCommittedEntry(); }
+  bool HasNewCommittedEntry() const;
+  // Whether its disk has the log with this digest through `index`, or had it before a restore.
+  bool HoldsOrForgot(Index index, std::optional<std::uint64_t> prefix) const;
+  // The same, at a time when it was not recovering.
+  bool CountsAsHolder(Index index, std::optional<std::uint64_t> prefix) const;
   void Remember(const GroupView& view);
   void Drop(PersistSeq seq);
 
@@ -51,7 +67,8 @@ struct GhostReplica : Reporter {
   const std::size_t number;  // numbers all replicas densely
   GroupView last_view{};     // outlives the process; has no configuration
   bool has_view = false;
-  bool dropped = false;  // this boot has dropped the namespace
+  bool dropped = false;                   // this boot has dropped the namespace
+  std::vector<ForgottenLog> forgotten{};  // one for each restore
 };
 
 struct GhostNode : Reporter {
@@ -60,11 +77,14 @@ struct GhostNode : Reporter {
   bool has_known_disk() const { return ever_booted && !wiped; }
   void Boot(const Identity& recovered, BootNumber number);
   void Crash();
+  // Requires: a copy, and no process.
+  void Restore();
 
   GhostCluster& cluster;
   const NodeId id;
   Options options;
   NodeDisk disk{};
+  std::optional<std::vector<GroupImage>> copy{};  // of the disk, by slot
   Identity identity{};
   BootNumber boot{};
   bool ever_booted = false;
@@ -88,7 +108,7 @@ class GhostCluster {
   const GroupGhost& ghost(std::uint32_t slot) const { return ghosts_[slot]; }
   // The scenario's options. A node may have its own.
   const Options& options() const { return options_; }
-  // Frees the entries that every node has compacted.
+  // Frees the entries that every node has compacted, in the copy of its disk too.
   void ForgetCompacted(std::uint32_t slot);
 
   std::int64_t now_ns = 0;  // true time
@@ -148,6 +168,17 @@ bool IsGhostQuorum(const Configuration& configuration, const Counts& counts) {
     return voters.empty() || 2 * count > voters.size();
   };
   return majority(configuration.incoming) && majority(configuration.outgoing);
+}
+
+// Whether, in every voter set, all agree or a majority counts. A recovering node that agrees does not count.
+template <class Agrees, class Counts>
+bool IsQuorumDespiteRecovery(const Configuration& configuration, const Agrees& agrees,
+                             const Counts& counts) {
+  const auto suffice = [&](const NodeSet& voters) {
+    return 2 * std::ranges::count_if(voters, counts) > std::ssize(voters) ||
+           std::ranges::all_of(voters, agrees);
+  };
+  return suffice(configuration.incoming) && suffice(configuration.outgoing);
 }
 
 }  // namespace quorate::sim

@@ -65,6 +65,9 @@ void LeaderCheck::OnLeading(const GhostReplica& replica, Term term) {
   if (const auto known = leaders.find(term); known != leaders.end()) {
     replica.Expect(Check::kOneLeaderATerm, known->second == replica.node.id, "leads term ", term,
                    ", which node ", known->second, " has led");
+    if (!replica.forgotten.empty())
+      replica.Expect(Check::kOneLeaderATerm, replica.WasLeaderOf(term), "leads term ", term,
+                     ", which it has led before");
     return;
   }
   const NodeId last = Latest(replica.slot);
@@ -76,11 +79,26 @@ void LeaderCheck::OnLeading(const GhostReplica& replica, Term term) {
 void LeaderCheck::CheckElected(const GhostReplica& replica, Term term) {
   const NodeId id = replica.node.id;
   if (const Configuration* configuration = replica.ActiveConfiguration().second) {
-    const bool elected = IsGhostQuorum(*configuration, [&](NodeId voter) {
-      return voter == id ? replica.durable().hard == HardState{term, id}
+    const auto has_voted = [&](NodeId voter) {
+      return voter == id ? HoldsVote(replica.durable().hard, term, id)
                          : promises_.HasVoted(replica.Peer(voter), term, id);
-    });
-    replica.Expect(Check::kRoles, elected, "leads term ", term, " without a quorum of votes");
+    };
+    const auto counts = [&](NodeId voter) {
+      return voter == id || promises_.CountsAsVoter(replica.Peer(voter), term, id);
+    };
+    replica.Expect(Check::kRoles, IsGhostQuorum(*configuration, has_voted), "leads term ", term,
+                   " without a quorum of votes");
+    if (replica.IsRecovering()) {
+      ReachMark("old_disk.recovering_node_elected");
+      replica.Expect(Check::kRecoveringCandidateNeedsAll,
+                     std::ranges::all_of(configuration->incoming, has_voted) &&
+                         std::ranges::all_of(configuration->outgoing, has_voted),
+                     "is recovering, and leads term ", term, " without the votes of all of ",
+                     *configuration);
+    }
+    replica.Expect(Check::kRecoveringNodeDoesNotCount,
+                   IsQuorumDespiteRecovery(*configuration, has_voted, counts), "leads term ", term,
+                   " only with the vote of a recovering node");
   }
   const Index committed = replica.ghost.CommittedBefore(term);
   const GhostEntry* entry = replica.ghost.Committed(committed);

@@ -81,9 +81,11 @@ void LogCheck::OnView(const ObservedStep& step, const GhostReplica& replica,
                  " of a log that ends at ", view.last.index);
   if (step.whole.stopped) return;  // a step that stops writes nothing
   const GroupImage& written = replica.written();
-  replica.Expect(Check::kPromisedVote, written.hard == HardState{view.term, view.vote},
-                 "is in term ", view.term, " with vote ", view.vote, " but wrote ",
-                 written.hard.term, " and ", written.hard.vote);
+  replica.Expect(Check::kPromisedVote, HoldsVote(written.hard, view.term, view.vote), "is in term ",
+                 view.term, " with vote ", view.vote, " but wrote ", written.hard.term, " and ",
+                 written.hard.vote);
+  replica.Expect(Check::kPromisedVote, written.hard.is_recovering == view.is_recovering,
+                 "has not written whether it is recovering");
   const EntryId start = written.start().entry;
   const EntryId last = written.last_entry();
   replica.Expect(Check::kDurablePointer, view.start == start && view.last == last, "has a log of (",

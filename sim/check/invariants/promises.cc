@@ -14,7 +14,7 @@ void PromiseCheck::OnBoot(GhostNode& node, const Recovered& recovered) {
                    " after it had sent messages in term ", promised.term);
     if (!promised.votes.empty()) {
       const auto& [term, vote] = *promised.votes.rbegin();
-      replica.Expect(Check::kPromisedVote, hard.term > term || hard == HardState{term, vote},
+      replica.Expect(Check::kPromisedVote, hard.term > term || HoldsVote(hard, term, vote),
                      "recovers ", hard.term, "/", hard.vote, " after it had voted for ", vote,
                      " in term ", term);
     }
@@ -43,7 +43,13 @@ void PromiseCheck::OnTermLeft(const GhostReplica& replica, Term term) {
 }
 
 void PromiseCheck::OnVoteLeft(const GhostReplica& replica, Term term, NodeId candidate) {
-  const NodeId first = promises_[replica].votes.try_emplace(term, candidate).first->second;
+  Promises& promised = promises_[replica];
+  if (!replica.IsRecovering()) {
+    promised.votes_while_recovering.erase({term, candidate});
+  } else if (!HasVoted(replica, term, candidate)) {
+    promised.votes_while_recovering.emplace(term, candidate);
+  }
+  const NodeId first = promised.votes.try_emplace(term, candidate).first->second;
   replica.node.Expect(Check::kOneVoteATerm, first == candidate, "votes for ", candidate,
                       " in term ", term, " after it had voted for ", first);
 }
@@ -54,7 +60,7 @@ void PromiseCheck::OnVoteReplyLeft(const GhostReplica& replica, NodeId to, const
     const HardState& durable = replica.durable().hard;
     // A later term on the disk was written after the vote.
     replica.Expect(Check::kDurableBeforeReply,
-                   durable.term > reply.proposed || durable == HardState{reply.proposed, to},
+                   durable.term > reply.proposed || HoldsVote(durable, reply.proposed, to),
                    "grants a vote in term ", reply.proposed, " to ", to, " while its disk holds ",
                    durable.term, "/", durable.vote);
   }
@@ -85,7 +91,8 @@ void PromiseCheck::OnDurable(const GhostReplica& replica, NodeDisk::Kind operati
   Promises& promised = promises_[replica];
   if (operation == NodeDisk::Kind::kDropGroup) {
     // The votes stay: a candidate may still win with them.
-    promised = {.votes = std::move(promised.votes), .term = {}, .acked = {}, .acked_in = {}};
+    promised.term = promised.acked_in = Term();
+    promised.acked = Index();
   } else if (operation == NodeDisk::Kind::kTruncate || operation == NodeDisk::Kind::kReset) {
     const GroupImage& image = replica.durable();
     if (promised.acked <= image.last()) return;
@@ -97,10 +104,31 @@ void PromiseCheck::OnDurable(const GhostReplica& replica, NodeDisk::Kind operati
   }
 }
 
+void PromiseCheck::OnRestored(const GhostNode& node) {
+  for (const auto& replica : node.replicas) {
+    Promises& promised = promises_[*replica];
+    const HardState& hard = replica->durable().hard;
+    promised.forgotten_votes.insert(promised.votes.begin(), promised.votes.end());
+    const std::size_t forgotten = std::erase_if(promised.votes, [&](const auto& vote) {
+      return vote.first >= hard.term && !HoldsVote(hard, vote.first, vote.second);
+    });
+    SOMETIMES(forgotten > 0, "old_disk.vote_forgotten");
+    promised.term = std::min(promised.term, hard.term);
+    promised.acked = Index();
+    promised.acked_in = Term();
+  }
+}
+
 bool PromiseCheck::HasVoted(const GhostReplica& replica, Term term, NodeId candidate) {
-  const auto& votes = promises_[replica].votes;
-  const auto vote = votes.find(term);
-  return vote != votes.end() && vote->second == candidate;
+  const Promises& promised = promises_[replica];
+  const auto vote = promised.votes.find(term);
+  return (vote != promised.votes.end() && vote->second == candidate) ||
+         promised.forgotten_votes.contains({term, candidate});
+}
+
+bool PromiseCheck::CountsAsVoter(const GhostReplica& replica, Term term, NodeId candidate) {
+  return HasVoted(replica, term, candidate) &&
+         !promises_[replica].votes_while_recovering.contains({term, candidate});
 }
 
 }  // namespace quorate::sim

@@ -2,6 +2,8 @@
 // node, and binds the node across crashes and wipes (I-2, I-12, I-41 to I-43, I-45).
 #pragma once
 #include <map>
+#include <set>
+#include <utility>
 
 #include "sim/check/invariants/ghost_cluster.h"
 
@@ -19,11 +21,17 @@ class PromiseCheck {
   void OnAckLeft(const GhostReplica& replica, NodeId to, Term term, Index match);
   // After the operation has changed the durable image.
   void OnDurable(const GhostReplica& replica, NodeDisk::Kind operation);
+  // After the disk has become an old copy, which binds the node only to what it holds.
+  void OnRestored(const GhostNode& node);
   bool HasVoted(const GhostReplica& replica, Term term, NodeId candidate);
+  // The same, at a time when it was not recovering.
+  bool CountsAsVoter(const GhostReplica& replica, Term term, NodeId candidate);
 
  private:
   struct Promises {
     std::map<Term, NodeId> votes;
+    std::set<std::pair<Term, NodeId>> forgotten_votes;
+    std::set<std::pair<Term, NodeId>> votes_while_recovering;
     Term term;
     Index acked;
     Term acked_in;

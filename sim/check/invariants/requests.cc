@@ -50,8 +50,14 @@ void RequestCheck::OnHeartbeat(const ObservedStep& step, const PeerMessage& hear
     const Term before = replica.has_view ? replica.last_view.term : view->term;
     // A node may ignore an order to campaign, so its current term is an upper bound.
     const Term term = std::min(TermWhenReached(frame, heartbeat, item.group, before), view->term);
-    if (term <= item.term && item.term <= view->term) confirmed_at_[replica] = step_;
+    if (term <= item.term && item.term <= view->term) Confirm(replica);
   }
+}
+
+void RequestCheck::Confirm(const GhostReplica& replica) {
+  Confirmation& confirmation = confirmations_[replica];
+  confirmation.step = step_;
+  if (!replica.IsRecovering()) confirmation.step_while_not_recovering = step_;
 }
 
 void RequestCheck::OnQuery(const GhostReplica& replica, const RunQuery& query) {
@@ -63,20 +69,35 @@ void RequestCheck::OnQuery(const GhostReplica& replica, const RunQuery& query) {
     replica.Expect(Check::kReadIndex, query.after_applied >= read.floor, "reads at ",
                    query.after_applied, " for a request that arrived when ", read.floor,
                    " was committed");
-    replica.Expect(Check::kReadIndex, IsConfirmed(replica, read),
-                   "reads without a quorum confirmation since the request arrived");
+    CheckConfirmed(replica, read);
   }
 }
 
 // The leader may have used the configuration that was committed at the read's floor, or any later one.
-bool RequestCheck::IsConfirmed(const GhostReplica& replica, const Pending& read) {
+void RequestCheck::CheckConfirmed(const GhostReplica& replica, const Pending& read) {
   const Index oldest = replica.ghost.CommittedConfiguration(read.floor).first;
-  const auto confirms = [&](NodeId id) { return confirmed_at_[replica.Peer(id)] >= read.step; };
+  const auto confirms = [&](NodeId id) {
+    return confirmations_[replica.Peer(id)].step >= read.step;
+  };
+  // A confirmation counts from the moment at which its sender has recovered.
+  const auto counts = [&](NodeId id) {
+    const GhostReplica& peer = replica.Peer(id);
+    return confirmations_[peer].step_while_not_recovering >= read.step ||
+           (confirms(id) && !peer.IsRecovering());
+  };
+  bool has_majority = false;
+  bool has_quorum = false;
   for (const auto& [entry, configuration] : replica.ghost.configurations) {
-    if (entry.index < oldest) continue;
-    if (configuration.incoming.size() <= 1 || IsGhostQuorum(configuration, confirms)) return true;
+    if (entry.index < oldest || has_quorum) continue;
+    const bool is_alone = configuration.incoming.size() <= 1;
+    has_majority |= is_alone || IsGhostQuorum(configuration, confirms);
+    has_quorum = is_alone || IsQuorumDespiteRecovery(configuration, confirms, counts);
   }
-  return false;
+  if (!replica.Expect(Check::kReadIndex, has_majority,
+                      "reads without a quorum confirmation since the request arrived"))
+    return;
+  replica.Expect(Check::kRecoveringNodeDoesNotCount, has_quorum,
+                 "reads only with the confirmation of a recovering node");
 }
 
 void RequestCheck::OnStepEnd(NodeId node) {

@@ -12,7 +12,7 @@ class RequestCheck {
   void OnBoot(NodeId node) { nodes_[node.value()] = {}; }
   void OnStepBegin() { ++step_; }
   void OnRequest(const GhostReplica& replica, const ClientRequest& request);
-  void OnLeading(const GhostReplica& replica) { confirmed_at_[replica] = step_; }
+  void OnLeading(const GhostReplica& replica) { Confirm(replica); }
   // `heartbeat` is a message of the step's frame.
   void OnHeartbeat(const ObservedStep& step, const PeerMessage& heartbeat);
   void OnQuery(const GhostReplica& replica, const RunQuery& query);
@@ -33,10 +33,16 @@ class RequestCheck {
     // Writes that were answered before the step that commits them was observed.
     std::vector<std::pair<const GhostReplica*, Index>> early_replies;
   };
-  bool IsConfirmed(const GhostReplica& replica, const Pending& read);
+  // The last step in which a replica led or heard its leader.
+  struct Confirmation {
+    std::uint64_t step = 0;
+    std::uint64_t step_while_not_recovering = 0;
+  };
+  void Confirm(const GhostReplica& replica);
+  void CheckConfirmed(const GhostReplica& replica, const Pending& read);
 
   Places<State> nodes_;
-  PerReplica<std::uint64_t> confirmed_at_;  // the last step in which it led or heard its leader
+  PerReplica<Confirmation> confirmations_;
   std::uint64_t step_ = 0;
 };
 

@@ -25,6 +25,7 @@ void CheckPreVote(const GroupStep& step) {
 void CheckQuiesced(const GroupStep& step) {
   const Raft& raft = step.raft;
   kLeadershipRule(step, !raft.needs_state(), "quiesces while it needs a state");
+  kLeadershipRule(step, !raft.is_recovering(), "quiesces while it is recovering");
   const Leader* const leader = raft.leadership();
   if (leader == nullptr) return;
   const Index last = raft.log().last().index;
@@ -115,6 +116,7 @@ const Progress* LeadershipRules::FindSuccessor(const GroupStep& step) const {
   const Progress* best = nullptr;
   for (const Progress& peer : step.raft.leadership()->peers) {
     const bool is_healthy = !peer.needs_state && !peer.lacks_space && !peer.paused_until &&
+                            !Contains(step.raft.leadership()->recovering, peer.node) &&
                             step.replica.peers().DiskOf(peer.node) == DiskCondition::kHealthy;
     const bool replies = step.replica.IsLinkedWith(peer.node) &&
                          step.now.mono - peer.there_at() < step.options().election_timeout_min;

@@ -1,0 +1,21 @@
+// sim/check/frame_label.h — what the checkers knew of a frame's sender when it left. It travels beside the frame.
+#pragma once
+#include <compare>
+
+#include "engine/record.h"
+
+namespace quorate::sim {
+
+// A boot, and its last durable write.
+struct DiskPoint {
+  BootNumber boot;
+  PersistSeq write;
+  friend auto operator<=>(const DiskPoint&, const DiskPoint&) = default;
+};
+
+struct FrameLabel {
+  DiskPoint sender;
+  DiskPoint receiver;  // the latest that the sender has heard of
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,103 @@
+#include "sim/check/invariants/old_disks.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+
+bool OldDiskCheck::Disk::Lacks(const DiskPoint& point) const {
+  if (writes.empty() || point.boot < writes.begin()->first) return false;
+  const auto boot = writes.find(point.boot);
+  return boot == writes.end() || boot->second < point.write;
+}
+
+FrameLabel OldDiskCheck::LabelOf(const GhostNode& sender, NodeId receiver) {
+  return {{sender.boot, sender.disk.durable_upto()}, nodes_[sender.id.value()].heard[receiver]};
+}
+
+void OldDiskCheck::OnLivesStored(NodeId node) {
+  State& state = nodes_[node.value()];
+  state.previous_lives = std::exchange(state.disk.lives, state.heard);
+}
+
+void OldDiskCheck::OnLivesLost(NodeId node) {
+  State& state = nodes_[node.value()];
+  state.disk.lives = state.previous_lives;
+}
+
+void OldDiskCheck::OnBoot(NodeId node) {
+  State& state = nodes_[node.value()];
+  state.heard = state.previous_lives = state.disk.lives;
+  state.came = {};
+  ++state.boots_since_restore;
+  state.notice.reset();
+}
+
+void OldDiskCheck::OnDurable(const GhostNode& node, PersistSeq upto) {
+  constexpr std::size_t kAccountedBoots = 64;
+  if (upto == PersistSeq()) return;
+  State& state = nodes_[node.id.value()];
+  std::map<BootNumber, PersistSeq>& writes = state.disk.writes;
+  writes[node.boot] = upto;
+  if (writes.size() > kAccountedBoots) writes.erase(writes.begin());
+  if (!state.notice || upto < *state.notice) return;
+  ReachMark("old_disk.noticed");
+  SOMETIMES(state.boots_since_restore > 1, "old_disk.noticed_after_restart");
+  state.notice.reset();
+  state.disk.is_unnoticed = false;
+  writes = {{node.boot, upto}};
+}
+
+void OldDiskCheck::OnCopied(NodeId node) {
+  State& state = nodes_[node.value()];
+  state.copy = state.disk;
+}
+
+void OldDiskCheck::OnRestored(NodeId node) {
+  State& state = nodes_[node.value()];
+  REQUIRE(state.copy.has_value());
+  SOMETIMES(state.disk.writes.size() > state.copy->writes.size(), "old_disk.of_earlier_boot");
+  state.boots_since_restore = 0;
+  state.disk = *state.copy;
+  state.disk.is_unnoticed = true;
+}
+
+void OldDiskCheck::OnStep(const ObservedStep& step) {
+  const GhostNode& node = step.node;
+  State& state = nodes_[node.id.value()];
+  if (const auto* const frame = step.InputAs<FrameReceived>()) {
+    DiskPoint& heard = state.heard[frame->from];
+    heard = std::max(heard, state.came.sender);
+  } else if (const auto* const up = step.InputAs<LinkUp>()) {
+    OnLinkUp(node, up->peer);
+  } else if (const auto* const old = step.InputAs<OldDisk>()) {
+    node.Expect(Check::kOldDiskHasCause, state.disk.is_unnoticed,
+                "takes its disk for old after a hello of n", old->peer,
+                ", but it has not been restored, or has noticed that before");
+    if (!state.notice) state.notice = node.disk.last_written();
+  }
+}
+
+void OldDiskCheck::OnLinkUp(const GhostNode& node, NodeId peer) {
+  const State& state = nodes_[node.id.value()];
+  const DiskPoint& heard = state.came.receiver;
+  const bool must_notice = state.disk.Lacks(heard);
+  node.Expect(Check::kOldDiskIsNoticed, !state.disk.is_unnoticed || !must_notice, "links with n",
+              peer, " before it has recorded that its disk is old; that peer has heard write ",
+              heard.write, " of boot ", heard.boot);
+  // If another peer has just told the node, it is recovering, and its votes and acknowledgements wait for that write.
+  if (!state.disk.is_unnoticed || must_notice || state.notice) return;
+  missed_ = absl::StrCat("n", node.id.value(), " first met n", peer.value(),
+                         ", which had not heard it since the copy");
+}
+
+void OldDiskCheck::OnView(const GhostReplica& replica, const GroupView& view) {
+  const State& state = nodes_[replica.node.id.value()];
+  if (replica.forgotten.empty() || (state.disk.is_unnoticed && !state.notice)) return;
+  replica.Expect(Check::kRecoveryNeedsNewEntry, view.is_recovering || !replica.IsRecovering(),
+                 "is not recovering, although it holds no committed entry that was created after "
+                 "its restore");
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,67 @@
+// sim/check/invariants/old_disks.h — who has heard whom since a disk was copied, and what a restored node owes.
+//
+// Model: a batch is labelled with its sender's durable writes, and a hello with the latest label that its sender has accepted from
+//   the receiver. A crash takes that memory back to when the node last stored DATA/lives, and so does a restore. A peer *can notice*
+//   an old disk if its hello names a write that the disk lacks. The watermarks in the frames play no part in this.
+// Reported ids: OLD-1, OLD-2 and OLD-5. The checks of votes, commits and reads report OLD-3 and OLD-4.
+#pragma once
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "sim/check/frame_label.h"
+#include "sim/check/invariants/ghost_cluster.h"
+
+namespace quorate::sim {
+
+class OldDiskCheck {
+ public:
+  FrameLabel LabelOf(const GhostNode& sender, NodeId receiver);
+  // Before the node's links have accepted or dropped the frame.
+  void OnFrameCame(NodeId node, const FrameLabel& label) { nodes_[node.value()].came = label; }
+  void OnLivesStored(NodeId node);
+  // A crash has lost the last update.
+  void OnLivesLost(NodeId node);
+
+  void OnBoot(NodeId node);
+  // Also at a crash, for the writes that survive it.
+  void OnDurable(const GhostNode& node, PersistSeq upto);
+  void OnCopied(NodeId node);
+  // Requires: a copy, and no process.
+  void OnRestored(NodeId node);
+  // After the step's records.
+  void OnStep(const ObservedStep& step);
+  // After the step's commit.
+  void OnView(const GhostReplica& replica, const GroupView& view);
+
+  // Names an old disk that has first met a peer which could not notice it.
+  std::optional<std::string> TakeMissed() { return std::exchange(missed_, std::nullopt); }
+
+ private:
+  using Heard = std::map<NodeId, DiskPoint>;
+  struct Disk {
+    bool Lacks(const DiskPoint& point) const;
+
+    std::map<BootNumber, PersistSeq> writes;  // of the boots that it has to account for
+    Heard lives;
+    bool is_unnoticed = false;  // it is old, and has no record of that
+  };
+  struct State {
+    Disk disk;
+    std::optional<Disk> copy;
+    Heard previous_lives;
+    int boots_since_restore = 0;
+    // Of the current boot:
+    Heard heard;
+    FrameLabel came;
+    std::optional<PersistSeq> notice;  // the write that records the old disk
+  };
+
+  void OnLinkUp(const GhostNode& node, NodeId peer);
+
+  Places<State> nodes_;
+  std::optional<std::string> missed_;
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,66 @@
+#include "sim/phases/revival.h"
+
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+
+const Raft* Revival::LeaderOf(GroupId group) const {
+  const Raft* leader = nullptr;
+  for (const auto& machine : machines_) {
+    if (!machine->Leads(group)) continue;
+    const Raft* const raft = machine->replica()->group(group);
+    if (leader == nullptr || leader->term() < raft->term()) leader = raft;
+  }
+  return leader;
+}
+
+std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const {
+  const GroupId group = leader.group();
+  const StateMachine* const leaders_state = At(leader.self()).host()->machine(group);
+  for (const NodeId node : leader.configuration().Members()) {
+    const Raft* const raft = At(node).serving() ? At(node).replica()->group(group) : nullptr;
+    const auto describe = [&](const char* what) {
+      return absl::StrCat("group ", group.value(), ": ", NodeName(node), what);
+    };
+    if (raft == nullptr) return describe(" does not run it");
+    if (raft->is_recovering()) return describe(" is still recovering");
+    if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
+    if (group == kSystemGroup || leader.mode().mode != Mode::kStrong) continue;
+    const StateMachine* const state = At(node).host()->machine(group);
+    if (state == nullptr || leaders_state == nullptr || state->digest() != leaders_state->digest())
+      return describe(" has another state than its leader");
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> Revival::Poll() {
+  if (has_converged_) {
+    std::optional<std::string> missing;
+    for (Probe& probe : probes_) {
+      std::optional<std::string> awaited = probe.Poll();
+      if (!missing) missing = std::move(awaited);
+    }
+    return missing;
+  }
+  const Raft* const system = LeaderOf(kSystemGroup);
+  if (system == nullptr) return "the system group has no leader";
+  std::vector<const Raft*> leaders;
+  for (const auto& one : At(system->self()).replica()->groups()) {
+    const Raft* const leader = leaders.emplace_back(LeaderOf(one.first));
+    if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");
+    if (std::optional<std::string> missing = FindLaggingMember(*leader)) return missing;
+  }
+  has_converged_ = true;
+  for (const Raft* const leader : leaders) {
+    if (leader->group() == kSystemGroup) continue;
+    for (const NodeId voter : leader->configuration().incoming)
+      probes_.emplace_back(At(voter), leader->group(),
+                           std::deque{Probe::Kind::kWrite, Probe::Kind::kRead},
+                           static_cast<std::uint32_t>(probes_.size()));
+  }
+  return "no request has been served";
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,32 @@
+// sim/phases/revival.h — what a cluster owes once old disks may have lost its writes: it serves again by itself.
+//
+// Model: all nodes are healed. The checkers' record of the logs is void, so the members and namespaces are those that the leaders
+//   have now. Every member has to end its recovery and reach its leader's state; then each voter serves a write and a read.
+#pragma once
+#include <list>
+#include <optional>
+#include <string>
+
+#include "sim/phases/probe.h"
+
+namespace quorate::sim {
+
+class Revival {
+ public:
+  explicit Revival(Machines& machines) : machines_(machines) {}
+
+  // Returns what it still waits for.
+  std::optional<std::string> Poll();
+
+ private:
+  Machine& At(NodeId node) const { return *machines_[node.value() - 1]; }
+  // In the highest term; nullptr: none.
+  const Raft* LeaderOf(GroupId group) const;
+  std::optional<std::string> FindLaggingMember(const Raft& leader) const;
+
+  Machines& machines_;
+  bool has_converged_ = false;
+  std::list<Probe> probes_;
+};
+
+}  // namespace quorate::sim
