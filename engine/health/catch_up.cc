@@ -93,6 +93,8 @@ void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
   } else if (const auto* const heartbeat = std::get_if<Heartbeat>(&message.message)) {
     for (const HeartbeatItem& item : heartbeat->items) {
       Group& group = Touched(item.group);
+      // A node with an old disk lacks entries that its leader believes it to hold.
+      group.commit = std::max(group.commit, item.commit.index);
       // Index 0: the leader does not know this log, or has compacted what follows it.
       if (item.term >= group.term && item.commit.index != Index())
         group.evidence = std::min(group.evidence + 1, kEnoughEvidence);
