@@ -198,7 +198,7 @@ void RunSelect(Session& call, Words words) {
     if (group && call.AwaitCatalogue()) return;
     return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
   }
-  if (*group == call.connection().scope().group && IsInTransaction(call)) return call.Ok();
+  if (*group == call.connection().scope().group) return call.Ok();  // it keeps its pin
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
   if (!MayEnter(call, *group)) return;
   Enter(call, *group);

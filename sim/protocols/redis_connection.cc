@@ -62,7 +62,7 @@ void RedisConnection::AddScope(const service::Scope& scope, Wording& wording,
   redis::Words words = {"NS.USE", *name};
   if (scope.required_mode) {
     words.emplace_back(scope.required_mode == Mode::kStrong ? "strong" : "eventual");
-  } else if (wording.OneIn(2)) {
+  } else if (wording.OneIn(2) && scope.group != old.group) {  // SELECT would keep the pin
     words = {"SELECT", std::to_string(scope.group.value())};
   }
   commands.push_back({words, redis::kOk});

@@ -73,7 +73,7 @@ class LoginLibrariesTest(unittest.TestCase):
 
     def test_the_pin_of_ns_use(self):
         pins = {}
-        for command, is_pinned in ((('AUTH', 'app@orders', 'any'), True),
+        for command, is_pinned in ((('SELECT', 0), True), (('SELECT', 1), True), (('AUTH', 'app@orders', 'any'), True),
                                    (('NS.USE', 'orders'), False)):
             client = self.connect(2)
             self.assertEqual(client.pipeline([('AUTH', 'app@orders', 'any'), ('NS.USE', 'orders', 'strong'), command]), ['OK'] * 3)

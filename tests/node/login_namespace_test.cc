@@ -86,7 +86,7 @@ struct Model {
     return true;
   }
   bool Select(int id) {
-    if (id == current && is_watching) return true;
+    if (id == current) return true;
     if (!is_watching) Enter(id, kUnpinned);
     return !is_watching;
   }
