@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tarfile
 import unittest
 import urllib.request
 
@@ -18,7 +19,8 @@ from common import wait_until
 from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-PORT = int(os.environ.get('PORT', '18400'))
+FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'old-disk.tar.xz'
+PORT = 16040  # the fixture holds its members' addresses
 ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
 
 
@@ -124,6 +126,19 @@ class OldDiskTest(unittest.TestCase):
         self.cluster.start(NODE, 1)
         self.expect_all_writes()
 
+    def test_the_stored_directories_resume_their_recovery(self):
+        self.cluster.kill()
+        for node in self.cluster.ids:
+            shutil.rmtree(self.cluster.data(node))
+        with tarfile.open(FIXTURE) as archive:
+            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
+            archive.extractall(self.folder)
+        self.cluster.start(NODE, 2, 3)
+        self.expect_a_pause()
+        self.cluster.start(NODE, 1)
+        self.expect_all_writes()
+        self.assertEqual([self.cluster.events(node, 'node.old_disk') for node in self.cluster.ids], [[]] * 3)
+
     def test_no_node_is_safe_to_stop_while_one_recovers(self):
         self.snapshot(3)
         self.write_until_heard(2, 3)
@@ -174,8 +189,7 @@ class OldDiskTest(unittest.TestCase):
 
     def test_salvage_when_the_third_node_is_dead_for_good(self):
         self.lose_the_leader_and_restore_node_3()
-        wait_until(lambda: self.cluster.events(3, 'peer.up')[-1]['time'] > self.cluster.events(3, 'node.started')[-1]['time'],
-                   'node 3 has recorded its recovery')
+        wait_until(lambda: self.has_alarm(3, 'old_disk'), 'node 3 raises the alarm')
         for node in (2, 3):
             self.cluster.stop(node)
         self.cluster.settings.update(cluster='salvaged', members={2: f'127.0.0.1:{PORT + 12}'}, data='salvaged')
