@@ -137,8 +137,8 @@ class LossSearch {
     // If half of the voters lack it, the others are no majority.
     return std::ranges::all_of(context_.voter_sets, [&](const NodeSet& voters) {
       const auto lacks = [&](const DiskCopy& copy) {
-        return Contains(voters, copy.node) && !Holds(copy, entry) &&
-               copy.logs.at(kRaftLog).start < entry.number;
+        return Contains(voters, copy.node) && !Contains(context_.recovering, copy.node) &&
+               !Holds(copy, entry) && copy.logs.at(kRaftLog).start < entry.number;
       };
       return std::cmp_greater_equal(2 * std::ranges::count_if(copies_, lacks), voters.size());
     });

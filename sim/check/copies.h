@@ -74,6 +74,7 @@ struct CopyContext {
   std::function<std::optional<Term>(NodeId, Index)> term;
   std::function<std::optional<Term>(Index)> committed_term;
   bool counts_learners = false;  // their states
+  NodeSet recovering = {};       // from an old disk, so they may have held any entry
 };
 
 // Names something of which the disks have no copy, such as "entry 7"; nullopt: the namespace can be rebuilt.

@@ -20,6 +20,10 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
   const GroupId group = leader.group();
   const StateMachine* const leaders_state = At(leader.self()).host()->machine(group);
   for (const NodeId node : leader.configuration().Members()) {
+    // A newcomer's claims are not believed. If only it has heard the lost writes, it cannot link.
+    if (!leader.configuration().IsVoter(node) && At(node).serving() &&
+        At(node).replica()->cluster_id() == ClusterId())
+      continue;
     const Raft* const raft = At(node).serving() ? At(node).replica()->group(group) : nullptr;
     const auto describe = [&](const char* what) {
       return absl::StrCat("group ", group.value(), ": ", NodeName(node), what);

@@ -309,7 +309,9 @@ std::vector<DiskCopy> DataLoss::CopiesOf(const Disks& disks, GroupId group) cons
 
 CopyContext DataLoss::ContextOf(GroupId group) const {
   NodeSet members;
+  NodeSet recovering;
   for (const auto& one : disks_) {
+    if (invariants_.IsRecovering(one.first, group)) Insert(recovering, one.first);
     if (members_.MayBeMember(group, one.first)) Insert(members, one.first);
   }
   return {.voter_sets = members_.LoggedVoterSets(group),
@@ -318,7 +320,8 @@ CopyContext DataLoss::ContextOf(GroupId group) const {
           .term = [this, group](NodeId node,
                                 Index index) { return invariants_.term(node, group, index); },
           .committed_term =
-              [this, group](Index index) { return invariants_.committed_term(group, index); }};
+              [this, group](Index index) { return invariants_.committed_term(group, index); },
+          .recovering = recovering};
 }
 
 std::map<GroupId, std::string> DataLoss::FindLosses() const {

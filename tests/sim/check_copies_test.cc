@@ -22,7 +22,7 @@ class Copies : public testing::Test {
     copies_.push_back(copies_.back());
     copies_.back().node = NodeId(4);
   }
-  std::string Loss() const {
+  std::string Loss(const NodeSet& recovering = {}) const {
     const auto committed_term = [](Index index) {
       return index <= Index(10) ? std::optional(Term(1)) : std::nullopt;
     };
@@ -30,7 +30,9 @@ class Copies : public testing::Test {
                               voters_,
                               Index(10),
                               [](NodeId, Index) { return Term(1); },
-                              committed_term})
+                              committed_term,
+                              false,
+                              recovering})
         .value_or("");
   }
 
@@ -74,6 +76,11 @@ TEST_F(Copies, AnEntryThatAMajorityLacksIsNotNeeded) {
   EXPECT_EQ(Loss(), "");
   Log(1) = Log(0);
   EXPECT_EQ(Loss(), "entry 11");
+}
+
+TEST_F(Copies, ARecoveringVoterMayHaveHeldAnEntryThatItLacks) {
+  Log(0) = {0, 11, {11}};
+  EXPECT_EQ(Loss({NodeId(2)}), "entry 11");
 }
 
 TEST_F(Copies, AnEntryThatHalfOfTheVotersLackIsNotNeeded) {
