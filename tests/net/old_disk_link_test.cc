@@ -18,7 +18,7 @@ Watermark At(std::uint64_t boot, std::uint64_t writes) {
   return {BootNumber(boot), PersistSeq(writes)};
 }
 
-class OldDiskLink : public testing::Test {
+class OldDiskLink : public ::testing::Test {
  protected:
   static LinkTable Boot(NodeId self, std::uint64_t boot, const LinkOptions& options,
                         ClusterVersion version = kClusterVersion7) {
