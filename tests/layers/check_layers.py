@@ -39,7 +39,7 @@ REPLICA_PARTS = {
     'status': ['status'],
     'switch': ['switch_driver'],
     'membership': ['membership_driver', 'removal'],
-    'notice': ['timekeeper', 'version_driver'],
+    'notice': ['boot_history', 'timekeeper', 'version_driver'],
     'budget': ['log_budget', 'strip_driver'],
     'heartbeat': ['heartbeater'],
     'balance': ['leader_balancer'],

@@ -124,7 +124,7 @@ expect 0 'put back' "$quorate" dev up --port $port
 expect 0 'it has the write' at 1 get a; says out 3
 says quorate-dev/node1.log node.old_disk
 
-# ---- a wiped one may not begin anew under its old number
+# ---- a wiped one may not start again under its old number
 expect 0 down "$quorate" dev kill 1
 rm -r quorate-dev/node1
 expect 0 'begun anew' "$node" init --cluster dev --node 1 --members $all --data quorate-dev/node1

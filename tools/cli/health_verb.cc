@@ -144,10 +144,9 @@ std::vector<std::string> AlarmLines(std::int64_t node, const NodeReport& report)
   std::vector<std::string> lines;
   for (auto& [key, line] : merged) {
     line.oldest.name_space = Abridged(line.namespaces);
-    lines.push_back(line.oldest.has_details()
-                        ? AlarmLine(node, line.oldest)
-                        : absl::StrCat("node ", node, " has the alarm ", line.oldest.name,
-                                       ": see alarms.md"));
+    lines.push_back(line.oldest.has_details() ? AlarmLine(node, line.oldest)
+                                              : absl::StrCat("node ", node, " has the alarm ",
+                                                             line.oldest.name, ": see alarms.md"));
   }
   return lines;
 }
