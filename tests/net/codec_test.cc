@@ -250,11 +250,13 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   const GroupId g(1);
   ExpectEnumAt({g, VoteRequest{Term(1), VoteKind::kVote, Term(1), Campaign(1), {}}}, 3, 1, 3);
   const VoteReply reply{Term(1), VoteKind::kVote, Term(1), Campaign(1)};
-  ExpectEnumAt({g, reply}, 3, 1, 3);
-  ExpectEnumAt({g, reply}, 6, 0, 1);  // granted
+  ExpectEnumAt({g, reply}, 3, 1, 3, {129, 130, 131});  // 128 is added by a recovering sender
+  ExpectEnumAt({g, reply}, 6, 0, 1);                   // granted
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
-  ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4);
-  ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6);
+  ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4,
+               {129, 130, 131, 132});
+  ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6,
+               {129, 130, 131, 132, 133, 134});
   ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 16);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);

@@ -64,7 +64,7 @@ TEST(RaftCodec, ANodeNumberBeyondItsRangeIsRefused) {
   std::string bytes;
   Encoder out(bytes);
   out.Varint(1);
-  out.Varint(std::uint64_t{1} << 32);
+  out.Varint(std::uint64_t{1} << 33);  // bit 32 is the recovery flag
   Decoder in(bytes);
   DecodeHardState(in);
   EXPECT_FALSE(in.ok());

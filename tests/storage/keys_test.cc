@@ -49,7 +49,7 @@ TEST(LogKeys, AreFoundAgainFromTheirBytes) {
 
 TEST(LogKeys, OtherBytesAreNoKey) {
   for (const std::string& bytes :
-       {std::string(), std::string("\x06", 1), std::string("\x01\x00", 2), std::string("\x10", 1),
+       {std::string(), std::string("\x07", 1), std::string("\x01\x00", 2), std::string("\x10", 1),
         std::string("\x10\x01", 2), std::string("\x10\x01\x00", 3),
         std::string("\x10\x02\x00\x01", 4), std::string("\x10\x05\x01\x00\x00\x00\x00", 7),
         std::string("\x10\x09\x01", 3)}) {
