@@ -54,7 +54,7 @@ TEST(AimedPlan, DrawsEveryStepAndFault) {
   const Scenario scenario = Parse(R"("aim":{},"budget":{"over_budget":true})").value();
   std::set<std::string> steps;
   std::set<std::string> faults;
-  for (std::uint64_t seed = 0; seed < 600; ++seed) {
+  for (std::uint64_t seed = 0; seed < 1500; ++seed) {
     const RunConfig config = Draw(scenario, seed);
     for (const AimedStep& aimed : config.aim.plan) {
       steps.insert(aimed.step);
