@@ -123,6 +123,7 @@ rm -r quorate-dev/node1 && mv old1 quorate-dev/node1
 expect 0 'put back' "$quorate" dev up --port $port
 expect 0 'it has the write' at 1 get a; says out 3
 says quorate-dev/node1.log node.old_disk
+expect 0 'the cluster takes writes' at 2 put a 2
 
 # ---- a wiped one may not start again under its old number
 expect 0 down "$quorate" dev kill 1
