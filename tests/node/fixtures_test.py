@@ -339,9 +339,14 @@ class ResolvedCase(SimulatorCase):
         """Its digest may change with the engine, but its requests must still reach each feature, with any seed."""
         reports = [self.simulate('replay', self.release / 'resolved.json', '--seed', seed) for seed in ('1', '2')]
         self.assertEqual(*(re.search(r'^digest +(\w+)', report, re.MULTILINE)[1] for report in reports))
+        # The script drops frames by their position, so one frame more or less moves every later drop to another message.
+        scenario = json.loads((self.release / 'resolved.json').read_text())
+        scenario['script']['deviations'] = [one for one in scenario['script']['deviations'] if not one.get('drop')]
+        (self.directory / 'lossless.json').write_text(json.dumps(scenario))
+        report = self.simulate('replay', 'lossless.json')
         for counter in ('ok.execute', 'ok.procedure', 'ok.watch', 'history.read_of_the_past', 'lease.expired_with_keys', 'watch.resumed',
                         'mode.became_strong', 'scheduled.crash'):
-            self.assertIn(f' {counter} ', reports[0])
+            self.assertIn(f' {counter} ', report)
 
 
 class CorpusCase(ResolvedCase):
