@@ -5,6 +5,7 @@
 #include <cstddef>
 
 #include "engine/eventual/era.h"
+#include "engine/eventual/figures.h"
 #include "engine/replica/context.h"
 
 namespace quorate {
