@@ -139,6 +139,8 @@ std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;
   if (*hello.seen > conn_) return RejectReason::kOwnPast;
   if (AllowsRecovery(hello)) return std::nullopt;
+  // Until it is enabled, this side may not know the cluster's ID. A later hello repeats the claim.
+  if (!enabled_ && hello.protocol >= kProtocolWithWatermarks) return std::nullopt;
   if (HasForgotten(conn_, after_, *hello.seen) || FindLostWatermark(hello))
     return RejectReason::kOwnPast;
   return std::nullopt;
