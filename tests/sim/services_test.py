@@ -89,7 +89,8 @@ class QuickTest(ServicesCase):
             time.sleep(3)
             """) + SERVER + 'serve()'
         self.once(TIMED_DRIVER, '--service', self.program(service), '--check', self.program(TIMED_DRIVER), '--strict')
-        self.assertEqual((self.directory / 'stopped').read_text().split()[:2], ['1:9', '0:10'])
+        # The reruns of the seed write here too, and at the same time. The counter shows the order within each.
+        self.assertEqual(set((self.directory / 'stopped').read_text().split()), {'1:9', '0:10'})
 
     def test_a_service_that_exits_fails_the_run(self):
         said = self.sim('test', self.scenario(), '--service', 'sleep 7', '--seeds', 1, code=1)
