@@ -1,6 +1,7 @@
 # The helpers of tools/dev that decide something.
 test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], suite: 'tools', timeout: 120)
 test('overlay_test', py, args: files('overlay_test.py'), suite: 'tools', timeout: 120)
+test('coverage_test', py, args: files('coverage_test.py'), suite: 'tools', timeout: 120)
 test('dev_test', find_program('dev_test.sh'), suite: 'tools')
 test('gate_test', py, args: files('gate_test.py'), suite: 'tools')
 test('tiers_test', py, args: [files('tiers_test.py'), meson.project_build_root()], suite: 'tools')
