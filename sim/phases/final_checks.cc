@@ -37,6 +37,14 @@ const ModeState& ModeAt(const Machine& machine, GroupId group) {
   return machine.replica()->group(group)->mode();
 }
 
+std::optional<std::string> WhyNoRequestIsServed(const Machine& voter, GroupId group) {
+  if (voter.serving() && voter.replica()->group(group) != nullptr) return std::nullopt;
+  return absl::StrCat(NodeName(voter.id()), " serves no request in group ", group.value(), ": ",
+                      voter.serving()   ? "it has no replica of that namespace"
+                      : voter.running() ? "it has stopped itself"
+                                        : "it is not running");
+}
+
 std::deque<Probe::Kind> AllProbeKinds(const Machine& voter, GroupId group) {
   using enum Probe::Kind;
   std::deque kinds = {kRead,  kWrite,        kWaitForMajority, kStaleRead,
@@ -111,6 +119,9 @@ FinalChecks::FinalChecks(Shared& shared, std::vector<Namespace> namespaces, std:
 }
 
 bool FinalChecks::Poll() {
+  // A drop that was sent before the healing can still arrive.
+  std::erase_if(namespaces_,
+                [this](const Namespace& one) { return shared_.catalogue.IsGone(one.group); });
   while (step_ != Step::kDone && IsStepDone()) {
     step_ = static_cast<Step>(static_cast<int>(step_) + 1);
     deadline_ = shared_.now() + step_ns_;
@@ -127,9 +138,9 @@ bool FinalChecks::IsStepDone() {
   };
   for (const Namespace& one : namespaces_) {
     for (const Machine* const voter : one.voters) {
-      if (voter->serving() && voter->replica()->group(one.group) != nullptr) continue;
-      if (is_done(Check::kEachNodeServes, NodeName(voter->id()) + " does not serve"))
-        step_ = Step::kDone;
+      const std::optional<std::string> why = WhyNoRequestIsServed(*voter, one.group);
+      if (!why) continue;
+      if (is_done(Check::kEachNodeServes, why)) step_ = Step::kDone;
       return false;
     }
   }
@@ -182,6 +193,7 @@ void FinalChecks::AddProbe(Machine& machine, GroupId group, std::deque<Probe::Ki
 std::optional<std::string> FinalChecks::PollProbes() {
   std::optional<std::string> missing;
   for (Probe& probe : probes_) {
+    if (shared_.catalogue.IsGone(probe.group())) continue;
     std::optional<std::string> awaited = probe.Poll();
     if (!missing) missing = std::move(awaited);
   }

@@ -51,6 +51,7 @@ class Probe {
 
   // Takes a result, and sends the next request. Returns what it still waits for.
   std::optional<std::string> Poll();
+  GroupId group() const { return group_; }
 
  private:
   ClientRequestItem NextRequest();
