@@ -17,19 +17,19 @@ Duration WaitForEntries(const Options& options) { return options.election_timeou
 // The other nodes need this node's replies to reach the same conclusion.
 Duration WaitBeforeStop(const Options& options) { return options.election_timeout_max * 8; }
 
-// The configurations that may be in force. The last one need not be committed.
-std::vector<Configuration> PossibleConfigurations(const Raft& raft) {
-  const Index commit = std::max(raft.commit(), raft.log().start().entry.index);
-  std::vector<Configuration> all = {raft.ConfigurationAt(commit).configuration};
+// The configurations that a leader with this entry may have. The last one need not be committed.
+std::vector<Configuration> ConfigurationsFrom(const Raft& raft, Index index) {
+  index = std::max(index, raft.log().start().entry.index);
+  std::vector<Configuration> all = {raft.ConfigurationAt(index).configuration};
   for (const PlacedConfiguration& placed : raft.configurations()) {
-    if (placed.index > commit) all.push_back(placed.configuration);
+    if (placed.index > index) all.push_back(placed.configuration);
   }
   return all;
 }
 
 NodeSet OtherMembers(const Raft& raft) {
   NodeSet members;
-  for (const Configuration& configuration : PossibleConfigurations(raft)) {
+  for (const Configuration& configuration : ConfigurationsFrom(raft, raft.commit())) {
     for (const NodeId member : configuration.Members()) Insert(members, member);
   }
   if (raft.leader() != NodeId()) Insert(members, raft.leader());
@@ -382,7 +382,7 @@ bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion
     return IsQuorum(one, [&](NodeId voter) { return !lacks(voter); });
   };
   return (version >= kClusterVersion5 || std::ranges::all_of(OtherMembers(raft), has_no_copy)) &&
-         std::ranges::none_of(PossibleConfigurations(raft), could_commit);
+         std::ranges::none_of(ConfigurationsFrom(raft, index), could_commit);
 }
 
 void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole) {

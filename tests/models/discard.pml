@@ -97,14 +97,14 @@ inline Commit() {
 }
 
 /* The leader knows only of its own commits, as after a restart. It discards an entry that a quorum lacks, or whose possible
-   holders are no quorum of any configuration that may be in force.
-   Code: LogRepair::Decide, LogRepair::IsUncommitted, PossibleConfigurations, Raft::DiscardUncommitted */
+   holders are no quorum of any configuration that a leader with the entry may have.
+   Code: LogRepair::Decide, LogRepair::IsUncommitted, ConfigurationsFrom, Raft::DiscardUncommitted */
 inline Discard() {
   (me.leads || BUG == FOLLOWER_DISCARDS) && HAS(me.log, e) && (!HAS(my_term.committed, e) || BUG == IGNORES_COMMIT) ->
   COUNT_NODES((i == n -> BUG == COUNTS_ITSELF : HAS(my_term.absent[i], e)));
   if
   :: IS_QUORUM(nodes, me.log) ||
-     !IS_QUORUM(~nodes, me.log) && (!IS_QUORUM(~nodes, my_term.committed) || BUG == IGNORES_OLD_VOTERS) ->
+     !IS_QUORUM(~nodes, me.log) && (e >= CHANGE || !IS_QUORUM(~nodes, my_term.committed) || BUG == IGNORES_OLD_VOTERS) ->
      GOAL(discards_entry_of_own_term, e / ENTRIES == me.term);
      GOAL(discards_entry_of_earlier_term, e / ENTRIES < me.term);
      GOAL(discards_without_all_replies, count < NODES - 1);
