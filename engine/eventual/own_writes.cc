@@ -211,7 +211,6 @@ void OwnWrites::OnStateOpened(const EraContext& context) {
 
 void OwnWrites::OnStateDiscarded(EraContext& context) {
   RefuseQueued(context, EraRefusal::kNotReady);
-  stamp_at_ = kNever;
   for (; preparing_ > 0; --preparing_, started_.pop_back()) {
     const Write& write = started_.back();
     if (write.has_reply()) continue;
@@ -223,6 +222,7 @@ void OwnWrites::OnStateDiscarded(EraContext& context) {
 void OwnWrites::RefuseQueued(EraContext& context, EraRefusal refusal) {
   for (const EraWrite& write : queued_) Refuse(context, write.request, refusal);
   queued_.clear();
+  stamp_at_ = kNever;
 }
 
 void OwnWrites::Abandon(EraContext& context, const EraCore& core, EraRefusal refusal) {
@@ -276,6 +276,7 @@ MonoTime OwnWrites::NextWakeup() const {
 
 void OwnWrites::CheckInvariants(const EraCore& core) const {
   INVARIANT(queued_.empty() || core.state.MayServe());
+  INVARIANT(!queued_.empty() || stamp_at_ == kNever);  // or the node would wake up without end
   INVARIANT(preparing_ == 0 || core.state.is_ready());
   if (started_.empty()) {
     INVARIANT(preparing_ == 0 && deadlines_.empty());
