@@ -524,13 +524,16 @@ void Raft::ConfirmRows(StepContext& context) {
 // What lies behind this entry stays in the log, whatever is applied: a peer that is being sent a state goes
 // on from there.
 Index Raft::CompactionBound() const {
+  // An absentee may be elected, and a participant cannot complete the switch from its state. So it keeps the entries.
+  const bool is_left_out = mode().fence != Index() && Contains(mode().absent, self_);
+  const Index bound = is_left_out ? std::min(applied_.index, mode().fence) : applied_.index;
   const Leader* leader = leadership();
-  if (leader == nullptr || !leader->view) return applied_.index;
+  if (leader == nullptr || !leader->view) return bound;
   // Not known yet; and the catalogue is only there as it is applied now.
   if (leader->view->opening != PortRequest() || group_ == kSystemGroup) {
     return log_.start().entry.index;
   }
-  return std::min(applied_.index, leader->view->name.entry.index);
+  return std::min(bound, leader->view->name.entry.index);
 }
 
 // The same for followers that can catch up from the log. The catalogue is cheap to send.

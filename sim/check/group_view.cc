@@ -20,6 +20,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.receiving = raft.incoming().has_value();
   view.eventual = raft.mode().mode == Mode::kEventual && !raft.replays();
   view.era = raft.mode().era;
+  view.fence_if_absent = Contains(raft.mode().absent, raft.self()) ? raft.mode().fence : Index();
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
   view.is_recovering = raft.hard_state().is_recovering;

@@ -64,6 +64,7 @@ void RetentionCheck::OnView(const GhostReplica& replica, const GroupView& view) 
                  "keeps the snapshot at ", pinned, " pinned and has applied ", view.applied.index);
   if (view.receiving || view.has_lost_state || (pin && !open)) return;
   Index bound = open ? std::min(view.applied.index, pinned) : view.applied.index;
+  if (view.fence_if_absent != Index()) bound = std::min(bound, view.fence_if_absent);
   for (const PeerView& peer : view.peers) {
     if (peer.catches_up) bound = std::min(bound, peer.match);
   }
