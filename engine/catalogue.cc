@@ -180,11 +180,11 @@ Catalogue Catalogue::OfNewcomer() {
 }
 
 Catalogue::Applied Catalogue::ApplyEntry(Index index, std::string_view payload,
-                                         const Configuration& members, std::size_t nonce_window) {
+                                         const Configuration& members, const KvLimits& limits) {
   Nonce nonce;
   std::string_view command;
   if (!DecodeNonce(payload, nonce, command)) return {index, {CatalogueStatus::kMalformed, {}}};
-  const NonceTable::Verdict verdict = nonces_.Judge(nonce, nonce_window);
+  const NonceTable::Verdict verdict = nonces_.Judge(nonce, limits.nonce_window);
   switch (verdict.judgement) {
     case NonceTable::Judgement::kNew:
       break;
@@ -197,28 +197,30 @@ Catalogue::Applied Catalogue::ApplyEntry(Index index, std::string_view payload,
     case NonceTable::Judgement::kForgotten:
       return {index, {CatalogueStatus::kForgotten, {}}};
   }
-  const CatalogueReply reply = Apply(index, command, members);
-  nonces_.Record(nonce, index, EncodeCatalogueReply(reply), nonce_window);
+  const CatalogueReply reply = Apply(index, command, members, limits);
+  nonces_.Record(nonce, index, EncodeCatalogueReply(reply), limits.nonce_window,
+                 limits.max_nonce_nodes);
   return {index, reply};
 }
 
-CatalogueReply Catalogue::Apply(Index index, std::string_view command,
-                                const Configuration& members) {
+CatalogueReply Catalogue::Apply(Index index, std::string_view command, const Configuration& members,
+                                const KvLimits& limits) {
   absl::StatusOr<CatalogueCommand> decoded = DecodeCatalogueCommand(command);
   if (!decoded.ok()) return {CatalogueStatus::kMalformed, GroupId(0)};
-  return std::visit(Match{
-                        [&](CreateNamespace& c) { return Create(index, std::move(c), members); },
-                        [&](DropNamespace& c) { return Drop(c); },
-                        [&](ChangeMembers& c) { return Change(index, std::move(c), members); },
-                        [&](SetCalendar& c) { return Set(c); },
-                        [&](BeginRestore& c) { return Begin(index, c, members); },
-                        [&](EndRestore& c) { return End(c); },
-                    },
-                    *decoded);
+  return std::visit(
+      Match{
+          [&](CreateNamespace& c) { return Create(index, std::move(c), members, limits); },
+          [&](DropNamespace& c) { return Drop(c); },
+          [&](ChangeMembers& c) { return Change(index, std::move(c), members, limits); },
+          [&](SetCalendar& c) { return Set(c); },
+          [&](BeginRestore& c) { return Begin(index, c, members, limits); },
+          [&](EndRestore& c) { return End(c); },
+      },
+      *decoded);
 }
 
-CatalogueReply Catalogue::Create(Index index, CreateNamespace command,
-                                 const Configuration& members) {
+CatalogueReply Catalogue::Create(Index index, CreateNamespace command, const Configuration& members,
+                                 const KvLimits& limits) {
   if (!IsName(command.name)) return {CatalogueStatus::kBadName, GroupId(0)};
   GroupId number;
   if (const NamespaceInfo* living = Find(command.name, &number); living != nullptr) {
@@ -226,7 +228,7 @@ CatalogueReply Catalogue::Create(Index index, CreateNamespace command,
     return {same ? CatalogueStatus::kExists : CatalogueStatus::kOtherMode, number};
   }
   // The last numbers are not namespaces': see kSystemGroup and kEveryGroup.
-  if (namespaces_.size() >= kMaxNamespaces || next_number_ >= kVersionNoticeGroup) {
+  if (namespaces_.size() >= limits.max_namespaces || next_number_ >= kVersionNoticeGroup) {
     return {CatalogueStatus::kLimit, GroupId(0)};
   }
   number = next_number_;
@@ -254,9 +256,9 @@ CatalogueReply Catalogue::Set(const SetCalendar& command) {
 }
 
 CatalogueReply Catalogue::Begin(Index index, const BeginRestore& command,
-                                const Configuration& members) {
+                                const Configuration& members, const KvLimits& limits) {
   if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
-  CatalogueReply reply = Create(index, {command.name, Mode::kStrong}, members);
+  CatalogueReply reply = Create(index, {command.name, Mode::kStrong}, members, limits);
   if (reply.status == CatalogueStatus::kOtherMode) reply.status = CatalogueStatus::kExists;
   if (reply.status != CatalogueStatus::kCreated && reply.status != CatalogueStatus::kExists)
     return reply;
@@ -291,7 +293,8 @@ bool Catalogue::HasOrigin(NodeId node) const {
                      [node](const auto& one) { return one.second.node == node; });
 }
 
-CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Configuration& members) {
+CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Configuration& members,
+                                 const KvLimits& limits) {
   const auto refuse = [](CatalogueStatus why) { return CatalogueReply{why, GroupId(0)}; };
   const bool adds = command.add != NodeId();
   const bool removes = command.remove != NodeId();
@@ -316,7 +319,7 @@ CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Confi
     if (is_new && HasOrigin(command.add) && !cancels_removal)
       return refuse(CatalogueStatus::kUsedNumber);
     const OriginId last = origins_.empty() ? OriginId() : origins_.rbegin()->first;
-    if (is_new && (next.size() == kMaxMembers || Next(last) == OriginId()))
+    if (is_new && (next.size() >= limits.max_members || Next(last) == OriginId()))
       return refuse(CatalogueStatus::kLimit);
     next[command.add].place = std::move(command.place);
     SOMETIMES(cancels_removal, "members.removal_cancelled");
@@ -429,7 +432,8 @@ bool Catalogue::DecodeMembers(Decoder& decoder, Catalogue& catalogue) {
   constexpr std::size_t kLeastBytes = 5;  // of a member
   catalogue.members_at_ = Index(decoder.Varint());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
-  if (count > kMaxMembers || (count == 0) != (catalogue.members_at_ == Index())) return false;
+  if (count > kDefaultKvLimits.max_members || (count == 0) != (catalogue.members_at_ == Index()))
+    return false;
   for (std::uint64_t i = 0; i < count; ++i) {
     const NodeId node(decoder.U32());
     MemberMap& members = catalogue.members_;
@@ -471,7 +475,7 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   if (format != FormatOf(catalogue)) return malformed;
   catalogue.next_number_ = GroupId(decoder.U32());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
-  if (count > kMaxNamespaces) return malformed;
+  if (count > kDefaultKvLimits.max_namespaces) return malformed;
   for (std::uint64_t i = 0; i < count; ++i) {
     const GroupId number(decoder.U32());
     NamespaceInfo info;
@@ -499,7 +503,7 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   }
   if (!DecodeMembers(decoder, catalogue)) return malformed;
   const std::uint64_t nodes = decoder.CountOf(kLeastBytes);
-  if (nodes > NonceTable::kMaxNodes) return malformed;
+  if (nodes > kDefaultKvLimits.max_nonce_nodes) return malformed;
   NodeId before;
   for (std::uint64_t i = 0; i < nodes; ++i) {
     const NodeId node(decoder.U32());

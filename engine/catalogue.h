@@ -25,6 +25,7 @@
 #include "engine/catalogue_command.h"
 #include "engine/kv/nonce_table.h"
 #include "engine/mode/mode.h"
+#include "engine/options.h"
 #include "engine/raft/configuration.h"
 #include "engine/version.h"
 
@@ -64,10 +65,11 @@ class Catalogue {
     CatalogueReply reply;
   };
   Applied ApplyEntry(Index index, std::string_view payload, const Configuration& members,
-                     std::size_t nonce_window);
+                     const KvLimits& limits);
   // Applies one command. Malformed bytes change nothing and are answered so. `number` of the reply is
   // that of the namespace made, found or meant; 0 where there is none.
-  CatalogueReply Apply(Index index, std::string_view command, const Configuration& members);
+  CatalogueReply Apply(Index index, std::string_view command, const Configuration& members,
+                       const KvLimits& limits = kDefaultKvLimits);
 
   // Applies the payload of an entry of kind kClusterVersion.
   void RaiseVersion(std::string_view payload);
@@ -109,11 +111,14 @@ class Catalogue {
   friend bool operator==(const Catalogue&, const Catalogue&) = default;
 
  private:
-  CatalogueReply Create(Index index, CreateNamespace command, const Configuration& members);
+  CatalogueReply Create(Index index, CreateNamespace command, const Configuration& members,
+                        const KvLimits& limits);
   CatalogueReply Drop(const DropNamespace& command);
-  CatalogueReply Change(Index index, ChangeMembers command, const Configuration& members);
+  CatalogueReply Change(Index index, ChangeMembers command, const Configuration& members,
+                        const KvLimits& limits);
   CatalogueReply Set(const SetCalendar& command);
-  CatalogueReply Begin(Index index, const BeginRestore& command, const Configuration& members);
+  CatalogueReply Begin(Index index, const BeginRestore& command, const Configuration& members,
+                       const KvLimits& limits);
   CatalogueReply End(const EndRestore& command);
   bool HasOrigin(NodeId node) const;
   static bool DecodeMembers(Decoder& decoder, Catalogue& catalogue);

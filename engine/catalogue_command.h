@@ -9,8 +9,6 @@
 
 namespace quorate {
 
-inline constexpr std::size_t kMaxNamespaces = 1000;
-inline constexpr std::size_t kMaxMembers = 9;
 inline constexpr std::size_t kMaxPlaceBytes = 300;
 
 struct CreateNamespace {

@@ -145,7 +145,8 @@ void Host::Route(const Effect& effect) {
         QueueRead(e.group, e);
         const Options& options = replica_.options();
         if (faults_.is_paused())
-          queue_.TrimQueries(std::max(options.max_requests, options.era.max_pending));
+          queue_.TrimQueries(std::max(options.max_requests, options.era.max_pending),
+                             options.queries_between_trims);
       },
       [&](const FindWaste& e) { QueueRead(e.group, e); },
       // It waits for no sync, because it must not see entries that arrive after it got its timestamp.

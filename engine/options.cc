@@ -11,6 +11,10 @@ class Checker {
   void Positive(const char* field, std::uint64_t value) {
     Demand(value > 0, field, "must be >= 1");
   }
+  void Between(const char* field, std::size_t value, std::size_t min, std::size_t max) {
+    if (value < min || value > max)
+      Demand(false, field, absl::StrCat("must be from ", min, " to ", max).c_str());
+  }
   // Keeps the first that does not hold.
   void Demand(bool holds, const char* field, const char* rule) {
     if (holds || !status_.ok()) return;
@@ -58,6 +62,14 @@ void CheckEra(Checker& check, const EraOptions& era) {
   check.Positive("era.max_unmerged_bytes", era.max_unmerged_bytes);
 }
 
+#define QUORATE_CHECK_LIMIT(name, usual, min, ...) check.Between(#name, limits.name, min, usual);
+void CheckTable(Checker& check, const Options& limits) { QUORATE_NODE_LIMITS(QUORATE_CHECK_LIMIT) }
+void CheckTable(Checker& check, const EraOptions& limits) {
+  QUORATE_ERA_LIMITS(QUORATE_CHECK_LIMIT)
+}
+void CheckTable(Checker& check, const KvLimits& limits) { QUORATE_KV_LIMITS(QUORATE_CHECK_LIMIT) }
+#undef QUORATE_CHECK_LIMIT
+
 }  // namespace
 
 absl::Status Validate(const Options& options) {
@@ -94,6 +106,9 @@ absl::Status Validate(const Options& options) {
                absl::StrCat("must be from 1 to ", kLatestClusterVersion.value()).c_str());
   CheckKv(check, options.kv);
   CheckEra(check, options.era);
+  CheckTable(check, options);
+  CheckTable(check, options.era);
+  CheckTable(check, options.kv);
   return check.status();
 }
 

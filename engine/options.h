@@ -12,6 +12,7 @@
 #include "absl/status/status.h"
 #include "engine/base/time.h"
 #include "engine/eventual/options.h"
+#include "engine/limit_table.h"
 #include "engine/version.h"
 
 namespace quorate {
@@ -51,6 +52,7 @@ struct KvLimits {
   // Of one general transaction (txn.h). Its compares count as operations.
   std::size_t max_txn_operations = 65'536;
   std::size_t max_txn_bytes = std::size_t{20} << 20;
+  QUORATE_KV_LIMITS(QUORATE_DECLARE_LIMIT)
 
   SizeLimits txn_sizes() const {
     return {max_key_bytes, max_value_bytes, max_txn_operations, max_txn_bytes};
@@ -61,6 +63,7 @@ struct KvLimits {
     return {max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes};
   }
 };
+inline constexpr KvLimits kDefaultKvLimits;
 
 struct Options {
   Duration heartbeat = Milliseconds(100);             // > 0
@@ -108,6 +111,7 @@ struct Options {
   Duration rebalance_every = {};  // between two rounds of leadership transfers; 0: none
   // Of the undecided fallback writes of all namespaces, in memory.
   std::size_t max_fallback_bytes = std::size_t{64} << 20;
+  QUORATE_NODE_LIMITS(QUORATE_DECLARE_LIMIT)
 
   // A `log_keep` below the default asks for short logs, whatever the followers lack.
   std::uint64_t KeptForLagging() const {

@@ -34,7 +34,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       heartbeats_(identity_.node),
       time_(recovered, options),
       removal_(recovered),
-      boots_(recovered),
+      boots_(recovered, options.max_past_boots),
       has_seen_log_damage_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
@@ -44,7 +44,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
   for (const RecoveredGroup& group : recovered.groups) {
     expiry_.SetNext(groups_, group.group, group.start.generation, group.next_expiry_ms);
     modes_.Recover(view(), group);
-    digests_.OnStateOpened(groups_.at(group.group), group.rows);
+    digests_.OnStateOpened(options_, groups_.at(group.group), group.rows);
   }
   late_.Recover(recovered);
   LogBudget::Recover(recovered, groups_, modes_.eras());
@@ -427,7 +427,7 @@ void Replica::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& s
   InGroup(switched.group, [&](Raft& raft) {
     raft.OnGenerationSwitched(context.step, switched);
     if (raft.log().start().generation == switched.generation)
-      digests_.OnStateOpened(raft, switched.rows);
+      digests_.OnStateOpened(options_, raft, switched.rows);
   });
   expiry_.SetNext(groups_, switched.group, switched.generation, switched.next_expiry_ms);
   modes_.OnMapReplaced(context, switched);

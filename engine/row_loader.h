@@ -34,8 +34,6 @@ class DirectLoad {
 class RowLoader {
  public:
   static constexpr std::uint64_t kNoLoad = 0;
-  // After so many calls of `TryWithoutDisk` have failed for one read, it waits for the disk.
-  static constexpr int kMaxTries = 4;
 
   virtual ~RowLoader() = default;
   // These return the load that reads what is not in memory; kNoLoad if there is none to wait for. Keys are of Table::kRow.

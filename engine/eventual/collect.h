@@ -24,6 +24,7 @@
 #include <utility>
 
 #include "engine/eventual/clock.h"
+#include "engine/eventual/options.h"
 #include "engine/eventual/vector.h"
 
 namespace quorate {
@@ -43,10 +44,10 @@ class RemovalPace {
  public:
   // `written` never falls within a run.
   void StartRun(std::uint64_t written) { written_ = written; }
-  std::uint64_t NextRows(std::uint64_t written, std::uint64_t min_rows) {
-    constexpr std::uint64_t kMaxFactor = 32;
+  std::uint64_t NextRows(std::uint64_t written, const EraOptions& options) {
+    const std::uint64_t min_rows = options.collect_most;
     const std::uint64_t added = written - std::min(written, std::exchange(written_, written));
-    return std::max(min_rows, std::min(added + added / 2, kMaxFactor * min_rows));
+    return std::max(min_rows, std::min(added + added / 2, options.max_removal_factor * min_rows));
   }
   friend bool operator==(const RemovalPace&, const RemovalPace&) = default;
 

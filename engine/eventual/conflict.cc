@@ -33,7 +33,7 @@ const char* NameOf(LateReason reason) {
 
 std::string Conflict::Position() const { return TombstoneKey(loser.version, key); }
 
-void ConflictReport::Add(ConflictReport other, const ConflictQuery& query) {
+void ConflictReport::Add(ConflictReport other, const ConflictQuery& query, const KvLimits& limits) {
   members.insert(members.end(), other.members.begin(), other.members.end());
   std::ranges::sort(members, {}, &Member::node);
   if (other.next && (!next || *other.next < *next)) next = std::move(other.next);
@@ -58,14 +58,14 @@ void ConflictReport::Add(ConflictReport other, const ConflictQuery& query) {
   for (auto& [position, record] : merged) {
     if (!next || position < *next) records.push_back(std::move(record));
   }
-  Truncate(query);
+  Truncate(query, limits);
 }
 
-void ConflictReport::Truncate(const ConflictQuery& query) {
+void ConflictReport::Truncate(const ConflictQuery& query, const KvLimits& limits) {
   if (query.is_latest) std::ranges::reverse(records);
-  const std::size_t max_count = std::min(records.size(), kConflictPageRecords);
+  const std::size_t max_count = std::min(records.size(), limits.conflict_page_records);
   std::size_t count = 0;
-  for (std::size_t bytes = 0; count < max_count && bytes < kConflictPageBytes; ++count) {
+  for (std::size_t bytes = 0; count < max_count && bytes < limits.conflict_page_bytes; ++count) {
     const Conflict& record = records[count];
     bytes += record.key.size() + (record.value ? record.value->size() : 0);
   }

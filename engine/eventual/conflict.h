@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/base/strong.h"
+#include "engine/options.h"
 #include "engine/rows/row_version.h"
 
 namespace quorate {
@@ -50,10 +51,6 @@ struct Conflict {
   std::string Position() const;
 };
 
-inline constexpr std::size_t kConflictPageRecords = 100;
-inline constexpr std::size_t kConflictPageBytes = std::size_t{256}
-                                                  << 10;  // one record may exceed it
-
 struct ConflictQuery {
   std::string from = {};   // a position
   bool is_latest = false;  // the last page instead, without values
@@ -77,9 +74,9 @@ struct ConflictReport {
   std::uint64_t late_cleared = 0;
 
   // Merges another member's page for the same query. The result is one page again.
-  void Add(ConflictReport other, const ConflictQuery& query);
+  void Add(ConflictReport other, const ConflictQuery& query, const KvLimits& limits);
   // Drops the records that exceed one page.
-  void Truncate(const ConflictQuery& query);
+  void Truncate(const ConflictQuery& query, const KvLimits& limits);
 };
 
 std::string Encode(const ConflictQuery& query);

@@ -4,7 +4,8 @@ namespace quorate {
 
 void AppendToLog(EraContext& context, EraCore& core, OriginId origin,
                  std::span<const OriginEntry> entries) {
-  core.lag.OnAppended(origin, Next(core.logs.have().Of(origin)), entries);
+  core.lag.OnAppended(origin, Next(core.logs.have().Of(origin)), entries,
+                      context.options.spans_between_coarsenings);
   core.logs.Append(context, origin, entries);
   // The entries of a cut may be far ahead, and the clock ends with the era.
   if (!core.fence.is_draining()) core.clock.Witness(entries.back().stamp);

@@ -10,11 +10,11 @@ void LagTracker::Reset(OriginId origin, const OriginPlace& last) {
   std::erase_if(relayed_, [origin](const auto& one) { return one.first.second == origin; });
 }
 
-void LagTracker::OnAppended(OriginId origin, OriginSeq first,
-                            std::span<const OriginEntry> entries) {
+void LagTracker::OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries,
+                            std::size_t coarsen_every) {
   Timeline& timeline = origins_[origin].appended;
   for (const OriginEntry& entry : entries)
-    timeline.Add(std::exchange(first, Next(first)), entry.stamp);
+    timeline.Add(std::exchange(first, Next(first)), entry.stamp, coarsen_every);
 }
 
 void LagTracker::OnHave(NodeId from, const EraHave& message) {

@@ -21,7 +21,8 @@ class LagTracker {
  public:
   // The origin's log begins at this place, after a boot or on another branch.
   void Reset(OriginId origin, const OriginPlace& last);
-  void OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries);
+  void OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries,
+                  std::size_t coarsen_every);
   void OnHave(NodeId from, const EraHave& message);
 
   bool HasHeard(NodeId member) const { return heard_.contains(member); }

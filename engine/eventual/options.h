@@ -6,6 +6,7 @@
 #include "engine/base/strong.h"
 #include "engine/base/time.h"
 #include "engine/eventual/clock.h"
+#include "engine/limit_table.h"
 
 namespace quorate {
 
@@ -35,6 +36,7 @@ struct EraOptions {
   std::size_t cache_entries = 4096;                 // merged entries kept in memory per origin
   std::size_t cache_bytes = std::size_t{16} << 20;  // of these
   std::uint64_t max_in_flight_bytes = std::uint64_t{8} << 20;  // of `max_in_flight`; >= 1
+  QUORATE_ERA_LIMITS(QUORATE_DECLARE_LIMIT)
 };
 
 // How many replicas hold a write durably before it is answered: a number from 1 on, or one of those below.

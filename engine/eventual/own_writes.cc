@@ -113,11 +113,11 @@ void OwnWrites::StartQueued(EraContext& context, EraCore& core) {
 // is prepared, so few are prepared at a time.
 bool OwnWrites::MayRefresh(const EraContext& context, const LogSet& logs,
                            const VersionVector& floor) const {
-  constexpr std::ptrdiff_t kMaxPreparing = 2;
   const std::ptrdiff_t refreshes =
       std::count_if(started_.end() - static_cast<std::ptrdiff_t>(preparing_), started_.end(),
                     [](const Write& write) { return write.refresh_floor.has_value(); });
-  return context.may_skip && refreshes < kMaxPreparing &&
+  return context.may_skip &&
+         refreshes < static_cast<std::ptrdiff_t>(context.options.max_preparing_refreshes) &&
          logs.own_log().unmerged_bytes() < context.options.max_unmerged_bytes &&
          logs.merged().Covers(floor);
 }

@@ -7,8 +7,6 @@
 namespace quorate {
 namespace {
 
-constexpr int kMaxReportInterval = 16;  // in units of EraOptions::notice
-
 constexpr MonoTime kTipsInEveryReport{};  // as `Peer::tips_at`
 
 // 0: it is no voter's latest origin.
@@ -89,7 +87,9 @@ bool ReportSchedule::AreTipsDue(NodeId node, MonoTime now) const {
 void ReportSchedule::OnTipsSent(const EraContext& context, NodeId node) {
   Peer& peer = RecordOfPeer(peers_, node);
   if (peer.tips_at != kTipsInEveryReport)
-    peer.tips_at = context.now + context.options.notice * (kMaxReportInterval / 2);
+    peer.tips_at =
+        context.now + context.options.notice *
+                          (static_cast<std::int64_t>(context.options.max_report_interval) / 2);
 }
 
 void ReportSchedule::Send(EraContext& context, NodeId node, EraHave report) {
@@ -100,7 +100,10 @@ void ReportSchedule::Send(EraContext& context, NodeId node, EraHave report) {
   const bool has_changed = report.have != peer.reported;
   peer.reported = report.have;
   peer.interval =
-      has_changed ? shortest : std::min(peer.interval * 2, shortest * kMaxReportInterval);
+      has_changed
+          ? shortest
+          : std::min(peer.interval * 2,
+                     shortest * static_cast<std::int64_t>(context.options.max_report_interval));
   peer.next_at = context.now + peer.interval;
   context.out.tells.push_back({.to = node, .after = PersistSeq(), .message = std::move(report)});
 }

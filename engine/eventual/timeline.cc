@@ -9,7 +9,6 @@ namespace {
 
 constexpr std::uint64_t kFinestSpanMs = 10;
 constexpr std::uint64_t kSpansPerAge = 16;
-constexpr std::size_t kSpansBetweenCoarsenings = 32;
 
 bool TryToExtendSpan(Timeline::Span& span, const Timeline::Span& next, std::uint64_t max_ms) {
   if (next.first != Next(span.last) ||
@@ -22,11 +21,11 @@ bool TryToExtendSpan(Timeline::Span& span, const Timeline::Span& next, std::uint
 
 }  // namespace
 
-void Timeline::Add(OriginSeq seq, Stamp stamp) {
+void Timeline::Add(OriginSeq seq, Stamp stamp, std::size_t coarsen_every) {
   const Span added{seq, seq, stamp, stamp};
   if (!spans_.empty() && TryToExtendSpan(spans_.back(), added, kFinestSpanMs)) return;
   spans_.push_back(added);
-  if (spans_.size() >= coarsened_size_ + kSpansBetweenCoarsenings) Coarsen();
+  if (spans_.size() >= coarsened_size_ + coarsen_every) Coarsen();
 }
 
 void Timeline::Coarsen() {

@@ -22,7 +22,7 @@ class Timeline {
   };
 
   // Requires: both follow those of the last call. Entries may be left out.
-  void Add(OriginSeq seq, Stamp stamp);
+  void Add(OriginSeq seq, Stamp stamp, std::size_t coarsen_every);
   // The span that has this entry, or else the next one.
   std::optional<Span> SpanFrom(OriginSeq seq) const;
   // The end of the last span before this entry; 0: there is none.

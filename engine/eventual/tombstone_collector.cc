@@ -80,7 +80,7 @@ void TombstoneCollector::Plan(EraContext& context, const EraCore& core, const Lo
   if (removes_rows && core.logs.merged().Covers(stable.needs))
     context.out.collect = std::move(stable);
   if (!has_remainder_) pace_.StartRun(core.removable.count());
-  context.out.collect_rows = pace_.NextRows(core.removable.count(), context.options.collect_most);
+  context.out.collect_rows = pace_.NextRows(core.removable.count(), context.options);
 }
 
 // A refresh has a late timestamp but repeats an old write, so a stable tombstone may still be needed:

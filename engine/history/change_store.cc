@@ -8,17 +8,16 @@ namespace {
 
 // A history may exceed its retention by a sixteenth, so by then its oldest span is beyond it.
 constexpr std::uint64_t kSpansPerRetention = 20;
-constexpr std::uint64_t kMinSpanBytes = std::uint64_t{1} << 20;
-constexpr std::uint64_t kMinUnlimitedBytes = std::uint64_t{256} << 20;
 constexpr std::size_t kUsualSpans = 32;
 
 // A compacted span closes too, because only a closed one can lose its index.
-bool IsSpanFull(const State& state, std::int64_t revision) {
+bool IsSpanFull(const State& state, std::int64_t revision, const KvLimits& limits) {
   const Span& open = state.spans.open;
-  if (open.indexed < state.spans.min_changes && open.bytes < kMinSpanBytes) return false;
+  if (open.indexed < state.spans.min_changes && open.bytes < limits.min_span_bytes) return false;
   // Without a limit the spans grow with the history, so that their number rises only slowly.
-  const std::uint64_t max_bytes =
-      state.max_bytes != 0 ? state.max_bytes : std::max(state.bytes, kMinUnlimitedBytes);
+  const std::uint64_t max_bytes = state.max_bytes != 0
+                                      ? state.max_bytes
+                                      : std::max(state.bytes, limits.unlimited_history_bytes);
   const auto revisions = static_cast<std::uint64_t>(revision - open.first);
   return state.floor > open.first || open.bytes >= max_bytes / kSpansPerRetention ||
          (state.max_revisions != 0 && revisions >= state.max_revisions / kSpansPerRetention);
@@ -26,7 +25,8 @@ bool IsSpanFull(const State& state, std::int64_t revision) {
 
 void StoreInSpan(ChangeRow change, std::string replaced, StagedTable& table, State& state) {
   Span& open = state.spans.open;
-  if (change.position == 0 && open.indexed > 0 && IsSpanFull(state, change.revision)) {
+  if (change.position == 0 && open.indexed > 0 &&
+      IsSpanFull(state, change.revision, table.limits())) {
     SOMETIMES(true, "history.span_closed");
     table.Insert(SpanKey(change.revision), Encode(open), state);
     open = {.first = change.revision};

@@ -102,9 +102,8 @@ class ChangeLoader {
 // Tries the next changes one by one, so that a single load reads what they all lack.
 void RequestAhead(const StoredState& stored, const State& state, const ChangeQuery& query,
                   ChangeLoader& loader) {
-  constexpr std::size_t kTriedChanges = 24;
   const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
-  const StagedTable table(stored.map, stored.space);
+  const StagedTable table(stored);
   ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
   std::vector<std::string> keys;
   std::size_t seen = 0;
@@ -116,9 +115,9 @@ void RequestAhead(const StoredState& stored, const State& state, const ChangeQue
     if (interest == Interest::kNone) continue;
     keys.emplace_back(change.key);
     if (lacks_rows) continue;
-    if (keys.size() > kTriedChanges || loader.is_spent()) return;
+    if (keys.size() > stored.limits.max_changes_ahead || loader.is_spent()) return;
     lacks_rows = !change.is_delete && !stored.map.Get(stored.space, Table::kRow, change.key).ok();
-    const StagedTable attempt(stored.map, stored.space);
+    const StagedTable attempt(stored);
     loader.Load(change, interest, View(rows, attempt, state.spans), attempt);
   }
   if (!lacks_rows) return;
@@ -130,7 +129,7 @@ absl::StatusOr<ChangePage> ReadChangePage(const StoredState& stored, const Chang
                                           IndexCache* cache) {
   const State state = stored.meta.history.value_or(State{});
   const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
-  const StagedTable table(stored.map, stored.space);
+  const StagedTable table(stored);
   const View view(rows, table, state.spans);
   ChangeLoader loader(stored, state, query, cache);
   PageBuilder page(query);
@@ -166,7 +165,7 @@ absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQu
 absl::StatusOr<RowPage> ReadRows(const StoredState& stored, const KeyRange& keys,
                                  std::uint64_t date_ms, MapLimit limit) {
   const RowOverlay rows(stored.map, stored.space, std::max(date_ms, stored.meta.expired_before));
-  const StagedTable table(stored.map, stored.space);
+  const StagedTable table(stored);
   const bool has_revisions = stored.meta.history && stored.meta.mode.mode == Mode::kStrong;
   RowPage page;
   std::size_t seen = 0;

@@ -401,7 +401,7 @@ absl::StatusOr<Evaluation> AnswerRequest(std::span<const Step> steps, const TxnC
                                          const RowOverlay& rows, const KvMeta& meta) {
   if (!IsRequest(steps) || Writes(steps)) return Evaluation{{Status::kMalformed}};
   if (!meta.history || meta.mode.mode != Mode::kStrong) return Evaluation{{Status::kNoHistory}};
-  const StagedTable table(rows.map(), rows.space());
+  const StagedTable table(rows.map(), rows.space(), *context.limits);
   Evaluation done;
   if (WorksOnKeys(steps.front())) {
     KeySteps run(context, rows, table, meta, nullptr);

@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::size_t kBucketsPerCall = 32;
 constexpr std::size_t kBytesPerBucket = 64;  // besides its key
-constexpr std::size_t kMaxPastCounts = 16;
-constexpr std::size_t kMaxPastCountKeyBytes = 16 << 10;
 constexpr std::size_t kChangesPerRow = 4;  // a change has no large value, so it is cheaper to read
 
 std::int64_t KeysAddedBy(const ChangeRow& change) {
@@ -27,7 +25,7 @@ std::int64_t KeysAddedBy(const ChangeRow& change) {
 struct KeyCounts::Call {
   const StoredState& stored;
   const MapLimit work;
-  const StagedTable table{stored.map, stored.space};
+  const StagedTable table{stored};
   const Spans spans = stored.meta.history.value_or(State{}).spans;
   MapLimit spent{.rows = 0, .bytes = 0};
 
@@ -67,7 +65,7 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
       Reset(stored);
     if (bytes_ > max_bytes_) MergeNeighbours();
     if (bytes_ > max_bytes_) Reset(stored);
-    PastCount* const earlier = FindPastCount(keys, revision);
+    PastCount* const earlier = FindPastCount(keys, revision, stored.limits);
     if (earlier != nullptr && progress.rows_skipped < revision_ - revision) {
       if (SkipTo(call, *earlier, keys.key)) return earlier->keys;
       progress.rows_skipped += static_cast<std::int64_t>(call.spent.rows);
@@ -83,7 +81,8 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
   const bool is_done =
       progress.sum && call.VisitChanges(progress.undo_from, progress.undo_to, undo);
   if (is_done && call.table.status().ok() && std::cmp_greater(revision_ - revision, work.rows))
-    Remember({revision, std::string(keys.key), std::string(keys.end), progress.sum.value_or(0)});
+    Remember({revision, std::string(keys.key), std::string(keys.end), progress.sum.value_or(0)},
+             stored.limits);
   if (call.table.status().ok()) return is_done ? progress.sum : std::nullopt;
   // After a read that was refused because it needs the disk (row_loader.h), the next call continues from there.
   if (!absl::IsCancelled(call.table.status())) Reset(stored);
@@ -101,9 +100,11 @@ void KeyCounts::Reset(const StoredState& stored) {
   follow_from_.clear();
 }
 
-KeyCounts::PastCount* KeyCounts::FindPastCount(const KeyRange& keys, std::int64_t revision) {
+KeyCounts::PastCount* KeyCounts::FindPastCount(const KeyRange& keys, std::int64_t revision,
+                                               const KvLimits& limits) {
   // The first could not end the range that is skipped.
-  if (keys.key == kNoUpperBound || keys.key.size() > kMaxPastCountKeyBytes) return nullptr;
+  if (keys.key == kNoUpperBound || keys.key.size() > limits.max_past_count_key_bytes)
+    return nullptr;
   PastCount* nearest = nullptr;
   for (PastCount& count : past_counts_) {
     if (count.revision != revision || count.end != keys.end || count.from > keys.key) continue;
@@ -112,9 +113,9 @@ KeyCounts::PastCount* KeyCounts::FindPastCount(const KeyRange& keys, std::int64_
   return nearest;
 }
 
-void KeyCounts::Remember(PastCount count) {
-  if (count.from.size() + count.end.size() > kMaxPastCountKeyBytes) return;
-  if (past_counts_.size() == kMaxPastCounts) past_counts_.erase(past_counts_.begin());
+void KeyCounts::Remember(PastCount count, const KvLimits& limits) {
+  if (count.from.size() + count.end.size() > limits.max_past_count_key_bytes) return;
+  if (past_counts_.size() == limits.max_past_counts) past_counts_.erase(past_counts_.begin());
   past_counts_.push_back(std::move(count));
 }
 

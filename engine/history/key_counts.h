@@ -52,8 +52,8 @@ class KeyCounts {
 
   void Reset(const StoredState& stored);
   // The nearest one whose range begins no later, and ends alike. nullptr: there is none.
-  PastCount* FindPastCount(const KeyRange& keys, std::int64_t revision);
-  void Remember(PastCount count);
+  PastCount* FindPastCount(const KeyRange& keys, std::int64_t revision, const KvLimits& limits);
+  void Remember(PastCount count, const KvLimits& limits);
   // These return false if the call's work is spent first.
   bool FollowTo(Call& call, std::int64_t revision);
   static bool SkipTo(Call& call, PastCount& count, std::string_view key);

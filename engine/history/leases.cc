@@ -41,7 +41,7 @@ void Leases::Restart(std::int64_t id, Lease lease) {
 
 Status Leases::Run(const Grant& grant, StepResult& result) {
   if (grant.lease != 0 && table_.FindLease(grant.lease)) return Status::kLeaseExists;
-  if (state_.leases >= kMaxLeases) return Status::kTooManyLeases;
+  if (state_.leases >= table_.limits().max_leases) return Status::kTooManyLeases;
   std::int64_t id = grant.lease;
   // The time keeps a restored cluster from giving out an ID that a client still holds.
   for (Digest seed = Chain({context_.clock.now_ms}, state_.lease_serial); id == 0;

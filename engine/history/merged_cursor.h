@@ -62,18 +62,18 @@ class MergedCursor {
   }
   bool Load() {
     const auto to = to_.empty() ? std::nullopt : std::optional<std::string_view>(to_);
-    absl::StatusOr<MapPage> page = source_.ScanStored(from_, to, {page_rows_, kPageBytes});
+    const KvLimits& limits = errors_.limits();
+    page_rows_ = std::min(page_rows_, limits.history_page_rows);
+    absl::StatusOr<MapPage> page =
+        source_.ScanStored(from_, to, {page_rows_, limits.history_page_bytes});
     errors_.Fail(page.status());
     if (!page.ok()) return false;
     page_ = *std::move(page);
     page_.more &= !page_.rows.empty();
     at_ = 0;
-    page_rows_ = std::min(4 * page_rows_, kMaxPageRows);
+    page_rows_ *= 4;
     return true;
   }
-
-  static constexpr std::size_t kMaxPageRows = 256;
-  static constexpr std::size_t kPageBytes = std::size_t{256} << 10;
 
   const Source& source_;
   const StagedTable& errors_;

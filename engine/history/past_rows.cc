@@ -13,12 +13,9 @@ constexpr std::int64_t kAfterEveryRevision = std::numeric_limits<std::int64_t>::
 // Index rows are small, and a scan costs as much as reading dozens of them.
 constexpr std::size_t kFirstIndexPageRows = 32;
 
-// A lookup of a change costs less than half as much as a search of an index.
-constexpr int kMaxFollowedChanges = 8;
 constexpr std::int64_t kFewChanges = 3;
 // Two indexes nearly always have a key that changes often.
 constexpr std::size_t kIndexesBeforeFollowing = 2;
-constexpr std::size_t kMaxRecentIndexes = 4;
 
 // Zeros for a row that was written without a history.
 RowRevisions RevisionsIn(std::string_view stored) {
@@ -56,7 +53,7 @@ std::optional<std::string> PastRows::Find(std::string_view key, std::int64_t rev
     if (std::optional<std::string> row = Search(prefix, key, revision)) {
       if (!is_deleted) return row;
       std::erase(recent_, prefix);
-      if (recent_.size() == kMaxRecentIndexes) recent_.pop_back();
+      if (recent_.size() == table_.limits().max_recent_indexes) recent_.pop_back();
       recent_.insert(recent_.begin(), prefix);
       return row;
     }
@@ -88,7 +85,8 @@ std::optional<std::string> PastRows::SearchRecent(std::string_view key,
 // It looks only at the first change of each revision, which is usually the only one.
 std::optional<std::string> PastRows::FollowChanges(std::string_view key, std::int64_t revision,
                                                    std::int64_t last_change) const {
-  for (int followed = 0; followed < kMaxFollowedChanges && table_.status().ok(); ++followed) {
+  for (std::size_t followed = 0;
+       followed < table_.limits().max_followed_changes && table_.status().ok(); ++followed) {
     const std::string name = SpanChangeKey(last_change, 0);
     const std::optional<std::string> stored = table_.Get(name);
     ChangeRow change;

@@ -15,8 +15,8 @@ namespace quorate::history {
 class Recorder {
  public:
   // `feed` may be nullptr. It gets only what the history does not.
-  Recorder(RowOverlay& rows, KvMeta& meta, Feed* feed)
-      : rows_(rows), meta_(meta), feed_(feed), table_(rows.map(), rows.space()) {
+  Recorder(RowOverlay& rows, KvMeta& meta, Feed* feed, const KvLimits& limits)
+      : rows_(rows), meta_(meta), feed_(feed), table_(rows.map(), rows.space(), limits) {
     rows_.Track(IsRecording());
   }
 

@@ -21,7 +21,6 @@ namespace quorate::history {
 
 // A value may be this much longer than max_value_bytes: Kubernetes adds its own fields to objects of 1 MiB.
 inline constexpr std::size_t kExtraValueBytes = std::size_t{512} << 10;
-inline constexpr std::uint64_t kMaxLeases = 250'000;  // of one namespace
 // From cluster version 4 on, the ranges of a request that writes may hold this many times max_txn_operations keys.
 inline constexpr std::size_t kRangeKeysFactor = 16;
 inline constexpr std::string_view kNoUpperBound{"\0", 1};

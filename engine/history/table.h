@@ -26,6 +26,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "engine/history/request.h"
+#include "engine/options.h"
 #include "engine/rows/history_state.h"
 #include "engine/rows/meta.h"
 #include "engine/rows/row.h"
@@ -38,6 +39,7 @@ struct StoredState {
   const MapPort& map;
   const MapSpace& space;
   const KvMeta& meta;
+  const KvLimits& limits;
 };
 
 // Where a change keeps the row that it replaced: in a 'p' row, in its own, or in a 'v' row.
@@ -116,7 +118,12 @@ KeyValue KeyValueOf(std::string_view key, const RowView& row, const State& state
 
 class StagedTable {
  public:
-  StagedTable(const MapPort& map, const MapSpace& space) : map_(map), space_(space) {}
+  StagedTable(const MapPort& map, const MapSpace& space, const KvLimits& limits)
+      : map_(map), space_(space), limits_(limits) {}
+  explicit StagedTable(const StoredState& stored)
+      : StagedTable(stored.map, stored.space, stored.limits) {}
+
+  const KvLimits& limits() const { return limits_; }
 
   std::optional<std::string> Get(std::string_view key) const;
   std::optional<Lease> FindLease(std::int64_t lease) const;
@@ -148,6 +155,7 @@ class StagedTable {
 
   const MapPort& map_;
   const MapSpace& space_;
+  const KvLimits& limits_;
   mutable absl::btree_map<std::string, std::optional<std::string>, std::less<>> staged_;
   // New rows of spans. Most batches do not read them, so they join `staged_` only before a read.
   mutable std::vector<MapChange> unsorted_;

@@ -9,17 +9,14 @@
 namespace quorate {
 namespace {
 
-constexpr std::uint64_t kMinExaminedKeys = 256;
 constexpr std::uint64_t kExaminedKeysPerRow = 4;
-constexpr std::uint64_t kMaxKeysExaminedAtAppend = 2048;
 constexpr std::uint64_t kCacheBytesPerRow = 128;  // besides its key and value
 
 // While late writes are expected, such entries are applied in several batches, which start their own loads.
-bool IsLargeAppend(const AppendEntries& append) {
-  constexpr std::size_t kMaxExaminedBytes = 128 << 10;
+bool IsLargeAppend(const AppendEntries& append, const KvLimits& limits) {
   std::size_t bytes = 0;
   for (const Entry& entry : append.entries) bytes += entry.payload.size();
-  return append.entries.size() > 1 && bytes > kMaxExaminedBytes;
+  return append.entries.size() > 1 && bytes > limits.max_examined_bytes;
 }
 
 }  // namespace
@@ -32,7 +29,7 @@ bool EntryLoads::IsCached(const StateMachine& machine, Namespace& state) {
   const std::uint64_t rows = machine.meta().row_count;
   const std::uint64_t misses = loader_->cache_misses();
   if (std::exchange(state.cache_misses, misses) != misses)
-    state.keys_to_examine = kMinExaminedKeys + kExaminedKeysPerRow * rows;
+    state.keys_to_examine = limits_.min_examined_keys + kExaminedKeysPerRow * rows;
   return state.keys_to_examine == 0 &&
          machine.size().bytes + kCacheBytesPerRow * rows <= loader_->cache_bytes() / 2;
 }
@@ -76,7 +73,7 @@ std::uint64_t EntryLoads::LoadBefore(const LogLoads& log, std::uint64_t end) {
 void EntryLoads::OnAppended(const StateMachine* machine, const AppendEntries& append) {
   Namespace* const state = Find(machine);
   if (state == nullptr) return;
-  if (machine->meta().late.is_open() && IsLargeAppend(append)) {
+  if (machine->meta().late.is_open() && IsLargeAppend(append, limits_)) {
     state->raft.first_appended = append.first.value() + append.entries.size();
     return;
   }
@@ -87,7 +84,7 @@ void EntryLoads::OnAppended(const StateMachine* machine, const AppendOrigin& app
   Namespace* const state = Find(machine);
   if (state == nullptr) return;
   LogLoads& log = state->origins[append.origin];
-  if (PrefixWithinKeys(append.entries, kMaxKeysExaminedAtAppend).size() < append.entries.size()) {
+  if (PrefixWithinKeys(append.entries, limits_.max_examined_keys).size() < append.entries.size()) {
     log.first_appended = append.first.value() + append.entries.size();
     return;
   }

@@ -4,14 +4,6 @@
 #include <utility>
 
 namespace quorate::host {
-namespace {
-
-// In one piece of work.
-constexpr std::size_t kChunksCheckedAtOnce = 16;
-constexpr std::size_t kMaxBytesCheckedAtOnce = std::size_t{128} << 10;
-constexpr int kChunksReadAtOnce = 8;
-
-}  // namespace
 
 SnapshotOpened SnapshotWorker::Open(const OpenSnapshot& open, const StateMachine* machine) {
   SnapshotOpened opened{
@@ -36,7 +28,7 @@ std::optional<Input> SnapshotWorker::Read(ReadChunk& read) {
   ChunkRead answer{.id = read.id, .group = read.group, .number = read.number, .rows = {}};
   // A view that was reopened at the same entry has the same chunks. To resume a transfer, it reads up to the requested one.
   std::uint64_t at = std::min<std::uint64_t>(read.number, view.starts.size() - 1);
-  for (int done = 0; done < kChunksReadAtOnce; ++done, ++at) {
+  for (std::size_t done = 0; done < options_.snapshot_seek_chunks; ++done, ++at) {
     absl::StatusOr<StateMachine::Chunk> chunk =
         StateMachine::ReadChunk(*view.reader, view.starts[at], options_.snapshot_chunk_bytes);
     answer.ok = store_.Check(view.space, chunk.status());
@@ -80,8 +72,8 @@ std::optional<Input> SnapshotWorker::Install(const InstallChunk& install) {
 
 std::optional<Input> SnapshotWorker::Check(CheckSnapshot snapshot) {
   const absl::StatusOr<bool> finished = snapshot.check.GoOn(
-      store_,
-      std::min(kChunksCheckedAtOnce * options_.snapshot_chunk_bytes, kMaxBytesCheckedAtOnce));
+      store_, std::min(options_.snapshot_check_chunks * options_.snapshot_chunk_bytes,
+                       options_.snapshot_check_bytes));
   if (!finished.ok()) return snapshot.answer;
   if (!*finished) {
     queue_.PushBack(std::move(snapshot));

@@ -10,7 +10,6 @@ namespace quorate::host {
 namespace {
 
 constexpr Duration kWorkBreak = Milliseconds(1);
-constexpr std::size_t kQueriesBetweenTrims = 64;
 
 }  // namespace
 
@@ -62,8 +61,8 @@ Work WorkQueue::Pop() {
 }
 
 // While work is paused, clients time out and retry without end. A read whose query is dropped ends at its deadline.
-void WorkQueue::TrimQueries(std::size_t max_reads) {
-  if (ready_.size() % kQueriesBetweenTrims != 0) return;
+void WorkQueue::TrimQueries(std::size_t max_reads, std::size_t every) {
+  if (ready_.size() % every != 0) return;
   std::size_t reads = 0;
   for (const Work& piece : ready_) {
     if (const auto* const query = std::get_if<RunQuery>(&piece)) reads += query->items.size();

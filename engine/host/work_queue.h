@@ -49,7 +49,7 @@ class WorkQueue {
   Work Pop();
 
   // To be called after each new query while no work runs. Now and then it drops the oldest queries, down to `max_reads` reads.
-  void TrimQueries(std::size_t max_reads);
+  void TrimQueries(std::size_t max_reads, std::size_t every);
   void Clear();
 
   bool AreOnlyQueriesReady() const;

@@ -306,7 +306,8 @@ Worker::Attempt Worker::Try(const SwitchGeneration& to) {
     opening->InheritFrom(*former, era);
     if (former->mode().era == era && !store_.Check(space, machine->Succeed(*former))) return {};
   }
-  if (former != nullptr && !store_.Check(space, ConflictLog::Copy(store_, former->space(), space)))
+  if (former != nullptr &&
+      !store_.Check(space, ConflictLog::Copy(store_, former->space(), space, options_.kv)))
     return {.awaits_discard = store_.has_damage()};
   return {.opened = std::make_unique<StateMachine>(*std::move(machine))};
 }

@@ -3,7 +3,7 @@
 // Model: a commit that fails its compares logs a claim on its keys. Every replica sees the claims in log order, and its
 //   service holds back later writes of these keys (engine/service/claim_wait.h), so the claimant's next attempt succeeds.
 //   Claims are hints. They are not stored, and no result of an entry depends on them.
-// Limits: one claim for each node, and kMaxClaims in all.
+// Limits: one claim for each node, and `max_claims` in all.
 #pragma once
 #include <algorithm>
 #include <cstddef>
@@ -12,6 +12,7 @@
 
 #include "engine/base/bytes.h"
 #include "engine/kv/txn.h"
+#include "engine/options.h"
 
 namespace quorate {
 
@@ -24,11 +25,8 @@ struct KeyClaim {
 
 class KeyClaims {
  public:
-  static constexpr std::size_t kMaxClaims = 64;
-  static constexpr std::size_t kMaxKeys = 1024;
-
   // A node that claims again keeps its place.
-  void Apply(const ClaimOp& op, std::uint64_t now_ms) {
+  void Apply(const ClaimOp& op, std::uint64_t now_ms, const KvLimits& limits) {
     auto own = std::find_if(claims_.begin(), claims_.end(),
                             [&op](const KeyClaim& claim) { return claim.node == op.node; });
     if (op.hold_ms == 0) {
@@ -36,14 +34,15 @@ class KeyClaims {
       return;
     }
     if (own == claims_.end()) {
-      if (claims_.size() == kMaxClaims) claims_.erase(claims_.begin());
+      if (claims_.size() == limits.max_claims) claims_.erase(claims_.begin());
       own = claims_.insert(claims_.end(), {.node = op.node, .number = ++last_number_});
     }
     own->until_ms = now_ms + op.hold_ms;
     own->keys.clear();
     const std::size_t count = op.keys.size() / sizeof(std::uint32_t);
     Decoder keys(op.keys);
-    while (count <= kMaxKeys && own->keys.size() < count) own->keys.push_back(keys.U32());
+    while (count <= limits.max_claimed_keys && own->keys.size() < count)
+      own->keys.push_back(keys.U32());
     std::sort(own->keys.begin(), own->keys.end());
   }
 

@@ -15,7 +15,7 @@ constexpr std::uint64_t kLoserIsDelete = 1;
 constexpr std::uint64_t kWinnerIsDelete = 2;
 constexpr std::uint64_t kHasLostValue = 4;
 
-constexpr MapLimit kFewRecords{.rows = 8, .bytes = kConflictPageBytes};
+constexpr MapLimit kFewRecords{.rows = 8, .bytes = std::size_t{256} << 10};
 
 std::string EncodeConflict(const Conflict& record) {
   return EncodeRow({.version = record.winner.version,
@@ -42,21 +42,22 @@ absl::StatusOr<Conflict> DecodeConflict(const MapRow& stored) {
 }
 
 // Older releases had no limit, so it stops early.
-absl::Status AddConflictRows(const MapPort& map, const MapSpace& space,
+absl::Status AddConflictRows(const MapPort& map, const MapSpace& space, const KvLimits& limits,
                              std::map<std::string, std::string>& rows) {
   std::uint64_t bytes = 0;
   const auto add = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
     bytes += row.key.size() + row.value.size();
     rows.emplace_hint(rows.end(), std::move(row.key), std::move(row.value));
-    return bytes < 2 * ConflictLog::kMaxBytes ? ScanStep::kGoOn : ScanStep::kStop;
+    return bytes < 2 * limits.max_conflict_bytes ? ScanStep::kGoOn : ScanStep::kStop;
   };
-  return ScanRows(map, space, {Table::kLost, {}, std::nullopt, kScanPage}, add);
+  return ScanRows(map, space, {Table::kLost, {}, std::nullopt, ScanPageOf(limits)}, add);
 }
 
 }  // namespace
 
-absl::StatusOr<ConflictLog> ConflictLog::Open(const MapPort& map, const MapSpace& space) {
-  ConflictLog log(map, space);
+absl::StatusOr<ConflictLog> ConflictLog::Open(const MapPort& map, const MapSpace& space,
+                                              const KvLimits& limits) {
+  ConflictLog log(map, space, limits);
   const absl::StatusOr<std::optional<std::string>> read = map.Get(space, Table::kLost, {});
   if (!read.ok()) return read.status();
   const std::optional<std::string>& totals = *read;
@@ -69,7 +70,8 @@ absl::StatusOr<ConflictLog> ConflictLog::Open(const MapPort& map, const MapSpace
     if (absl::Status counted = log.CountRecord(row); !counted.ok()) return counted;
     return ScanStep::kGoOn;
   };
-  absl::Status scanned = ScanRows(map, space, {Table::kLost, {}, std::nullopt, kScanPage}, count);
+  absl::Status scanned =
+      ScanRows(map, space, {Table::kLost, {}, std::nullopt, ScanPageOf(limits)}, count);
   if (!scanned.ok()) return scanned;
   return log;
 }
@@ -105,15 +107,17 @@ absl::Status ConflictLog::CountRecord(const MapRow& row) {
 }
 
 // One batch, so that a crash leaves all records or none. Only a rebuilt state has records of its own.
-absl::Status ConflictLog::Copy(MapPort& map, const MapSpace& from, const MapSpace& to) {
+absl::Status ConflictLog::Copy(MapPort& map, const MapSpace& from, const MapSpace& to,
+                               const KvLimits& limits) {
   std::map<std::string, std::string> rows;
-  if (absl::Status read = AddConflictRows(map, from, rows); !read.ok() || rows.empty()) return read;
-  if (absl::Status read = AddConflictRows(map, to, rows); !read.ok()) return read;
+  if (absl::Status read = AddConflictRows(map, from, limits, rows); !read.ok() || rows.empty())
+    return read;
+  if (absl::Status read = AddConflictRows(map, to, limits, rows); !read.ok()) return read;
   SOMETIMES(true, "era.conflicts_outlived_snapshot");
-  ConflictLog former(map, from);
+  ConflictLog former(map, from, limits);
   const auto totals = rows.extract("");
   const bool has_totals = !totals.empty() && former.DecodeTotals(totals.mapped());
-  ConflictLog log(map, to);
+  ConflictLog log(map, to, limits);
   log.dropped_ = former.dropped_;
   std::vector<MapChange> changes;
   for (auto& [position, record] : rows) {
@@ -176,7 +180,7 @@ absl::Status ConflictLog::DropOldest(std::vector<MapChange>& changes) {
     return IsOverLimit() ? ScanStep::kGoOn : ScanStep::kStop;
   };
   MapLimit page = kFewRecords;
-  if (kept_ > kMaxRecords) page.rows = kept_ - kMaxRecords;
+  if (kept_ > max_records_) page.rows = kept_ - max_records_;
   const std::string from = first_;
   return ScanRows(*map_, space_, {Table::kLost, from, std::nullopt, page}, drop);
 }
@@ -208,7 +212,8 @@ absl::Status ConflictLog::RemoveValues(std::uint64_t before_ms, std::vector<MapC
   return ScanRows(*map_, space_, {Table::kLost, from, std::nullopt, kFewRecords}, remove);
 }
 
-absl::Status ConflictLog::Read(const ConflictQuery& query, ConflictReport& page) const {
+absl::Status ConflictLog::Read(const ConflictQuery& query, const KvLimits& limits,
+                               ConflictReport& page) const {
   page.records.clear();
   std::size_t bytes = 0;
   const auto take = [&](const MapRow& row) -> absl::StatusOr<ScanStep> {
@@ -216,7 +221,8 @@ absl::Status ConflictLog::Read(const ConflictQuery& query, ConflictReport& page)
     if (!record.ok()) return record.status();
     if (query.is_latest) {
       record->value.reset();
-    } else if (page.records.size() == kConflictPageRecords || bytes >= kConflictPageBytes) {
+    } else if (page.records.size() == limits.conflict_page_records ||
+               bytes >= limits.conflict_page_bytes) {
       page.next = row.key;
       return ScanStep::kStop;
     }
@@ -224,26 +230,29 @@ absl::Status ConflictLog::Read(const ConflictQuery& query, ConflictReport& page)
     page.records.push_back(*std::move(record));
     return ScanStep::kGoOn;
   };
-  const MapLimit limit{.rows = kConflictPageRecords + 1, .bytes = kConflictPageBytes};
+  const MapLimit limit{.rows = limits.conflict_page_records + 1,
+                       .bytes = limits.conflict_page_bytes};
   return ScanRows(*map_, space_, {Table::kLost, std::max(first_, query.from), std::nullopt, limit},
                   take);
 }
 
 // The store scans only forwards, so the last page is sought in ever longer periods before the newest record.
-absl::StatusOr<ConflictReport> ConflictLog::List(const ConflictQuery& query) const {
+absl::StatusOr<ConflictReport> ConflictLog::List(const ConflictQuery& query,
+                                                 const KvLimits& limits) const {
   constexpr std::uint64_t kMaxPeriodMs = std::uint64_t{1} << 30;
   ConflictReport page;
   page.members.push_back({.node = {}, .kept = kept_, .dropped = dropped_});
-  const bool seeks = query.is_latest && kept_ > kConflictPageRecords;
+  const bool seeks = query.is_latest && kept_ > limits.conflict_page_records;
   for (std::uint64_t ms = 1; seeks && ms <= kMaxPeriodMs; ms *= 8) {
     const Version start{newest_.era, newest_.ord - std::min(newest_.ord, ms << kCounterBits), 0};
-    if (absl::Status read = Read({TombstoneKey(start, {}), true}, page); !read.ok()) return read;
-    if (page.records.size() >= kConflictPageRecords) break;
+    if (absl::Status read = Read({TombstoneKey(start, {}), true}, limits, page); !read.ok())
+      return read;
+    if (page.records.size() >= limits.conflict_page_records) break;
   }
-  if (page.records.size() < kConflictPageRecords) {
-    if (absl::Status read = Read(query, page); !read.ok()) return read;
+  if (page.records.size() < limits.conflict_page_records) {
+    if (absl::Status read = Read(query, limits, page); !read.ok()) return read;
   }
-  page.Truncate(query);
+  page.Truncate(query, limits);
   return page;
 }
 

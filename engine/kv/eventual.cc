@@ -179,7 +179,7 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
   KvMeta meta = meta_;
   MergeCounts counts = merge_counts_;
   RowOverlay rows(*map_, space_);
-  history::Recorder recorder(rows, meta, feed);
+  history::Recorder recorder(rows, meta, feed, limits_);
   std::vector<EventualWrites> decoded(entries.size());  // the overlay points into them
   FoundConflicts conflicts{.keeps_values = limits_.lost_kept_ms > 0};
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -218,22 +218,22 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
 
 absl::StatusOr<ConflictLog> StateMachine::OpenConflictLog() const {
   if (conflict_log_) return *conflict_log_;
-  return ConflictLog::Open(*map_, space_);
+  return ConflictLog::Open(*map_, space_, limits_);
 }
 
 absl::StatusOr<ConflictReport> StateMachine::Conflicts(const ConflictQuery& query) const {
   const absl::StatusOr<ConflictLog> log = OpenConflictLog();
   if (!log.ok()) return log.status();
-  absl::StatusOr<ConflictReport> page = log->List(query);
+  absl::StatusOr<ConflictReport> page = log->List(query, limits_);
   if (!page.ok()) return page;
   page->members.front().counted = merge_counts_.conflicts;
-  absl::StatusOr<ConflictReport> late = ListLateRecords(*map_, space_, meta_.late, query);
+  absl::StatusOr<ConflictReport> late = ListLateRecords(*map_, space_, meta_.late, query, limits_);
   if (!late.ok()) return late;
   if (query.is_late_only) {
     page->records.clear();
     page->next.reset();
   }
-  page->Add(*std::move(late), query);
+  page->Add(*std::move(late), query, limits_);
   return page;
 }
 

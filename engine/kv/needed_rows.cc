@@ -11,14 +11,10 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMaxNeededRanges = 64;
-constexpr std::uint64_t kAllNeededRows = 4096;  // stands for a range without a limit
-
 // How many rows a cursor of the history reads to pass so many. Its pages grow.
-std::uint64_t RowsReadToPass(std::uint64_t rows) {
-  constexpr std::uint64_t kMaxCursorPage = 256;
+std::uint64_t RowsReadToPass(std::uint64_t rows, std::uint64_t max_page) {
   std::uint64_t read = 0;
-  for (std::uint64_t page = 4; read < rows; page = std::min(4 * page, kMaxCursorPage)) read += page;
+  for (std::uint64_t page = 4; read < rows; page = std::min(4 * page, max_page)) read += page;
   return read;
 }
 
@@ -80,7 +76,7 @@ void NeededRows::AddRangesOf(const TxnOp& op) {
     AddRange(range->from, range->to,
              range->limit == 0 ? max_rows : std::min(range->limit, max_rows));
   } else if (const auto* const erase = std::get_if<DeleteRangeOp>(&op)) {
-    AddRange(erase->from, erase->to, kAllNeededRows);
+    AddRange(erase->from, erase->to, limits_.max_loaded_range_rows);
   } else if (const auto* const query = std::get_if<HistoryReadOp>(&op)) {
     for (const history::Step& step : query->steps) AddRangesOf(step);
   } else if (const auto* const update = std::get_if<HistoryWriteOp>(&op)) {
@@ -92,9 +88,9 @@ void NeededRows::AddRangesOf(const history::Step& step) {
   if (const auto* const read = std::get_if<history::Read>(&step)) {
     AddRangeOf(*read);
   } else if (const auto* const erase = std::get_if<history::Erase>(&step)) {
-    AddRange(erase->keys, kAllNeededRows);
+    AddRange(erase->keys, limits_.max_loaded_range_rows);
   } else if (const auto* const compare = std::get_if<history::Compare>(&step)) {
-    AddRange(compare->keys, kAllNeededRows);
+    AddRange(compare->keys, limits_.max_loaded_range_rows);
   }
 }
 
@@ -105,7 +101,8 @@ void NeededRows::AddRangeOf(const history::Read& read) {
   if (read.count_only) rows = 0;
   if (read.limit > 0 && history::IsInKeyOrder(read))
     rows = std::min(rows, static_cast<std::uint64_t>(read.limit));
-  AddRange(read.keys, RowsReadToPass(std::min(rows + page / 16 + 3, 2 * page + 1)));
+  AddRange(read.keys,
+           RowsReadToPass(std::min(rows + page / 16 + 3, 2 * page + 1), limits_.history_page_rows));
 }
 
 void NeededRows::AddRange(const history::KeyRange& keys, std::uint64_t rows) {
@@ -115,11 +112,12 @@ void NeededRows::AddRange(const history::KeyRange& keys, std::uint64_t rows) {
 
 // A reader looks at the row after its last, and so does the store.
 void NeededRows::AddRange(std::string_view from, std::string_view to, std::uint64_t rows) {
-  if (ranges_.size() == kMaxNeededRanges || (!to.empty() && to <= from)) return;
-  ranges_.push_back({from,
-                     to,
-                     {.rows = static_cast<std::size_t>(std::min(rows, kAllNeededRows)) + 2,
-                      .bytes = limits_.max_range_bytes / 2 * 5}});
+  if (ranges_.size() == limits_.max_loaded_ranges || (!to.empty() && to <= from)) return;
+  ranges_.push_back(
+      {from,
+       to,
+       {.rows = static_cast<std::size_t>(std::min(rows, limits_.max_loaded_range_rows)) + 2,
+        .bytes = limits_.max_range_bytes / 2 * 5}});
 }
 
 std::uint64_t NeededRows::Load(RowLoader& loader, const MapSpace& space,

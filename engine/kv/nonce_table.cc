@@ -32,9 +32,9 @@ NonceTable::Verdict NonceTable::Judge(const Nonce& nonce, std::size_t window) co
 }
 
 NodeId NonceTable::Record(const Nonce& nonce, Index index, std::string_view reply,
-                          std::size_t window) {
+                          std::size_t window, std::size_t max_nodes) {
   NodeId evicted;
-  if (rows_.size() >= kMaxNodes && !rows_.contains(nonce.node)) {
+  if (rows_.size() >= max_nodes && !rows_.contains(nonce.node)) {
     auto oldest = rows_.begin();
     for (auto at = rows_.begin(); at != rows_.end(); ++at) {
       if (at->second.last_used < oldest->second.last_used) oldest = at;

@@ -5,7 +5,7 @@
 //   earlier life, or from behind the window, is refused: an earlier copy of it may have taken effect.
 // Eviction: a node has no more than `window` numbers under way (the asking side sees to it), so whoever still
 //   waits for an answer is never behind the window; what an earlier life asked for nobody waits for. Beyond
-//   `kMaxNodes` nodes the one goes that recorded something the longest ago: there are never so many at once.
+//   `max_nodes` nodes the one goes that recorded something the longest ago: there are never so many at once.
 // Invariants: a function of the log; numbers ascend; a node's row is never empty.
 // Stored: do not change the layout of rows. Errors: `false` for bytes that `EncodeRow` would not have written.
 // Source: a session of the Raft dissertation, 6.3, that nobody has to open. A replayed request that opened a
@@ -23,8 +23,6 @@ namespace quorate {
 
 class NonceTable {
  public:
-  static constexpr std::size_t kMaxNodes = 64;  // part of the replicated decision
-
   enum class Judgement : std::uint8_t {
     kNew,        // to be done
     kRetry,      // was done at `took_effect`, and answered with `reply`
@@ -39,7 +37,8 @@ class NonceTable {
   Verdict Judge(const Nonce& nonce, std::size_t window) const;
   // It was done by the entry at `index`. Returns the node whose row had to go; 0: none.
   // Requires: Judge said kNew; indexes ascend.
-  NodeId Record(const Nonce& nonce, Index index, std::string_view reply, std::size_t window);
+  NodeId Record(const Nonce& nonce, Index index, std::string_view reply, std::size_t window,
+                std::size_t max_nodes);
 
   // One row a node.
   std::string EncodeRow(NodeId node) const;  // requires: it has one

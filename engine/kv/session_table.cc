@@ -107,7 +107,8 @@ SessionTable::SessionTable(const KvLimits& limits)
     : max_sessions_(std::max<std::size_t>(limits.max_sessions, 1)),
       window_(std::max<std::size_t>(limits.session_window, 1)),
       window_bytes_(limits.session_window_bytes),
-      nonce_window_(std::max<std::size_t>(limits.nonce_window, 1)) {}
+      nonce_window_(std::max<std::size_t>(limits.nonce_window, 1)),
+      max_nonce_nodes_(limits.max_nonce_nodes) {}
 
 // ---- loading --------------------------------------------------------------------------------------------
 
@@ -287,7 +288,7 @@ SessionTable::Verdict SessionTable::Open(Index index, std::string_view nonce_byt
   std::string_view rest;
   std::optional<Nonce> owner;
   if (DecodeNonce(nonce_bytes, nonce, rest)) {
-    const NodeId evicted = nonces_.Record(nonce, index, {}, nonce_window_);
+    const NodeId evicted = nonces_.Record(nonce, index, {}, nonce_window_, max_nonce_nodes_);
     if (evicted != NodeId()) ForgetNonces(evicted, changes);
     if (std::find(nonces_changed_.begin(), nonces_changed_.end(), nonce.node) ==
         nonces_changed_.end()) {

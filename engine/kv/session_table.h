@@ -125,6 +125,7 @@ class SessionTable {
   std::size_t window_;
   std::size_t window_bytes_;
   std::size_t nonce_window_;
+  std::size_t max_nonce_nodes_;
   Sessions sessions_;
   ByLastUse opened_;
   ByLastUse named_;

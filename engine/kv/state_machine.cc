@@ -44,6 +44,7 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   machine.space_ = space;
   machine.limits_ = limits;
   machine.sessions_ = SessionTable(limits);
+  machine.tombstone_runs_ = TombstoneRuns(limits);
 
   const absl::StatusOr<std::optional<std::string>> meta = map.Get(space, Table::kMeta, kMetaKey);
   if (!meta.ok()) return meta.status();
@@ -102,7 +103,7 @@ struct StateMachine::Round {
       : first(first_index),
         rows(*machine.map_, machine.space_, machine.meta_.expired_before, machine.meta_.row_digest),
         meta(machine.meta_),
-        recorder(rows, meta, feed),
+        recorder(rows, meta, feed, machine.limits_),
         results(out),
         results_before(out.size()) {}
 
@@ -329,7 +330,7 @@ void StateMachine::ApplySwitch(Index index, const Entry& entry, Round& round) {
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return;
   }
-  SwitchGuards guards = GuardsOf(round.meta.late);
+  SwitchGuards guards = GuardsOf(round.meta.late, limits_);
   guards.has_history = round.meta.history.has_value();
   const SwitchReply reply = Decide(*request, index, round.meta.mode, guards);
   SOMETIMES(reply.status != SwitchStatus::kOtherEpoch && reply.now == round.meta.mode,
@@ -420,7 +421,8 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
     if (!*dropped) return absl::DataLossError("a stored tombstone has no row");
     return ScanStep::kGoOn;
   };
-  if (absl::Status scanned = ScanFromFirst(Table::kTombstone, end, kScanPage, drop); !scanned.ok())
+  if (absl::Status scanned = ScanFromFirst(Table::kTombstone, end, ScanPageOf(limits_), drop);
+      !scanned.ok())
     return scanned;
   SOMETIMES(!round.collected.empty(), "era.tombstones_collected");
   SOMETIMES(!collect->end.is_all(), "era.collected_in_parts");
@@ -542,7 +544,8 @@ absl::Status StateMachine::DropInherited(std::size_t most, Round& round) {
     dropped += *is_dropped ? 1 : 0;
     return dropped < most ? ScanStep::kGoOn : ScanStep::kStop;
   };
-  const ScanRange all{Table::kTombstone, FirstIn(Table::kTombstone), std::nullopt, kScanPage};
+  const ScanRange all{Table::kTombstone, FirstIn(Table::kTombstone), std::nullopt,
+                      ScanPageOf(limits_)};
   return ScanRows(*map_, space_, all, drop);
 }
 
@@ -650,7 +653,7 @@ absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {
     return count(row, waste.deleted);
   };
   const std::string deleted_end = TombstoneKey(behind, {});
-  const MapLimit page{.rows = std::min(most + 1, kScanPage.rows), .bytes = kScanPage.bytes};
+  const MapLimit page{.rows = std::min(most + 1, limits_.scan_page_rows), .bytes = kScanPage.bytes};
   if (absl::Status scanned = ScanFromFirst(Table::kTombstone, deleted_end, page, take_deleted);
       !scanned.ok())
     return scanned;
@@ -683,7 +686,8 @@ absl::StatusOr<Digest> StateMachine::RecomputeDigest() const {
       sum += DigestOfMapRow(table, row.key, row.value);
       return ScanStep::kGoOn;
     };
-    absl::Status scanned = ScanRows(*map_, space_, {table, {}, std::nullopt, kScanPage}, add);
+    absl::Status scanned =
+        ScanRows(*map_, space_, {table, {}, std::nullopt, ScanPageOf(limits_)}, add);
     if (!scanned.ok()) return scanned;
   }
   return Digest{sum};

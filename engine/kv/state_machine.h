@@ -78,7 +78,7 @@ class StateMachine {
   const history::State* history() const {
     return meta_.history && mode().mode == Mode::kStrong ? &*meta_.history : nullptr;
   }
-  history::StoredState stored() const { return {*map_, space_, meta_}; }
+  history::StoredState stored() const { return {*map_, space_, meta_, limits_}; }
 
   // Applies entries first, first + 1, … in one batch; results of commands and openings are appended.
   // A command that was refused by its session, or is none, took effect nowhere: `took_effect` is its index.
@@ -195,7 +195,7 @@ class StateMachine {
   MergeCounts merge_counts_;
   std::optional<ConflictLog> conflict_log_;  // opened by the first conflict
   KeyClaims claims_;
-  mutable TombstoneRuns tombstone_runs_;
+  mutable TombstoneRuns tombstone_runs_{limits_};
   // Of tables whose rows go in order: the first key that may be there. A map takes its time to forget what was removed before it.
   std::map<Table, std::string> firsts_;
 };

@@ -15,15 +15,15 @@ const std::string* TombstoneRuns::EndOfRunAt(std::string_view key) const {
 }
 
 void TombstoneRuns::Add(std::string_view from, std::string_view to) {
-  to = to.substr(0, kMaxKeyBytes);  // a prefix sorts earlier
-  if (from.size() > kMaxKeyBytes || to <= from) return;
+  to = to.substr(0, max_key_bytes_);  // a prefix sorts earlier
+  if (from.size() > max_key_bytes_ || to <= from) return;
   Run added{std::string(from), std::string(to)};
   std::erase_if(runs_, [&added](const Run& run) {
     if (run.to < added.from || added.to < run.from) return false;
     added = {std::min(added.from, run.from), std::max(added.to, run.to)};
     return true;
   });
-  if (runs_.size() == kMaxRuns) runs_.erase(runs_.begin());
+  if (runs_.size() == max_runs_) runs_.erase(runs_.begin());
   runs_.push_back(std::move(added));
 }
 
@@ -34,7 +34,7 @@ void TombstoneRuns::OnWrite(std::span<const MapChange> changes) {
           change.key >= run.to)
         continue;
       if (RowView row; !DecodeRow(*change.value, row) || !row.tombstone())
-        run.to = change.key.substr(0, kMaxKeyBytes);
+        run.to = change.key.substr(0, max_key_bytes_);
     }
   }
   std::erase_if(runs_, [](const Run& run) { return run.to <= run.from; });

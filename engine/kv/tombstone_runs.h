@@ -4,7 +4,7 @@
 //   tombstones for seconds, or for as long as a member is away. A range that starts within a *run* continues at its end.
 // Invariants: runs are disjoint, and none contains a row with a value, even an expired one. They are local to the replica, so
 //   only queries use them.
-// Limits: `kMaxRuns`, of which the least recently used is dropped; bounds of at most `kMaxKeyBytes`.
+// Limits: `max_tombstone_runs`, of which the least recently used is dropped; bounds of at most `max_run_key_bytes`.
 #pragma once
 #include <cstddef>
 #include <span>
@@ -13,13 +13,14 @@
 #include <vector>
 
 #include "engine/map_port.h"
+#include "engine/options.h"
 
 namespace quorate {
 
 class TombstoneRuns {
  public:
-  static constexpr std::size_t kMaxRuns = 16;
-  static constexpr std::size_t kMaxKeyBytes = 512;
+  explicit TombstoneRuns(const KvLimits& limits)
+      : max_runs_(limits.max_tombstone_runs), max_key_bytes_(limits.max_run_key_bytes) {}
 
   // The end of the run that contains `key` or ends at it; nullptr: there is none. Valid until the next change.
   const std::string* EndOfRunAt(std::string_view key) const;
@@ -33,6 +34,8 @@ class TombstoneRuns {
     std::string from;
     std::string to;  // excluded
   };
+  std::size_t max_runs_;
+  std::size_t max_key_bytes_;
   std::vector<Run> runs_;  // the most recently used last
 };
 

@@ -46,10 +46,14 @@ class OverlaySource final : public TxnSource {
 // Keeps only the last row: a query may look up many.
 class QuerySource final : public TxnSource {
  public:
-  // `runs` may be nullptr. It gets the runs of more than `page_rows` tombstones.
+  // `runs` may be nullptr. It gets the runs of more than a page of tombstones.
   QuerySource(const RowOverlay& rows, const KvMeta& meta, TombstoneRuns* runs,
-              std::size_t page_rows)
-      : rows_(rows), meta_(meta), runs_(runs), page_rows_(page_rows) {}
+              const TxnContext& context)
+      : rows_(rows),
+        meta_(meta),
+        runs_(runs),
+        page_rows_(context.max_range_rows),
+        limits_(*context.limits) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
     if (absl::Status loaded = rows_.Load(key, last_); !loaded.ok()) return loaded;
@@ -78,7 +82,8 @@ class QuerySource final : public TxnSource {
       if (!is_in_run) return is_strong || visit(key, {});
       run_end = key;
       ++tombstones;
-      return visit(key, {.ends_page = start != from && tombstones > kTombstonesAfterSkip});
+      // A page that has skipped a run passes only what a consumer may have deleted since its last call.
+      return visit(key, {.ends_page = start != from && tombstones > limits_.tombstones_after_run});
     };
     absl::Status scanned =
         rows_.ForEachStored(start, to, {.rows = rows, .bytes = kScanPage.bytes}, take);
@@ -89,13 +94,11 @@ class QuerySource final : public TxnSource {
   std::uint64_t StoredKeys() const override { return meta_.size.rows; }
 
  private:
-  // A page that has skipped a run passes only what a consumer may have deleted since its last call.
-  static constexpr std::size_t kTombstonesAfterSkip = 24;
-
   const RowOverlay& rows_;
   const KvMeta& meta_;
   TombstoneRuns* const runs_;
   const std::size_t page_rows_;
+  const KvLimits& limits_;
   RowOverlay::Slot last_;
   RangeKeys keys_;
 };
@@ -312,7 +315,7 @@ absl::Status AnswerNext(BatchRun& run, const TxnContext& context, const RowOverl
                         const KvMeta& meta, TombstoneRuns* runs) {
   if (const auto* const request = run.TakeHistoryRequest())
     return SetHistoryEffect(history::AnswerRequest(*request, context, rows, meta), run.effect());
-  QuerySource source(rows, meta, runs, context.max_range_rows);
+  QuerySource source(rows, meta, runs, context);
   return run.EvaluateNext(QueryLimitsOf(run.next(), context), source);
 }
 
@@ -329,7 +332,7 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
     if (absl::Status applied = ApplyNext(run, context, recorder, keys); !applied.ok())
       return applied;
     const TxnEffect& effect = run.effect();
-    if (effect.claim != nullptr) claims.Apply(*effect.claim, context.clock.now_ms);
+    if (effect.claim != nullptr) claims.Apply(*effect.claim, context.clock.now_ms, *context.limits);
     // Otherwise a run of transactions could fill memory with the rows that they only looked up.
     if (effect.read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     context.reply_space -= effect.reply_bytes;

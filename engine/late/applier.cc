@@ -27,11 +27,12 @@ struct LateApplier::Write : EventualWrite {
 
 LateApplier::LateApplier(history::Recorder& recorder, RangeKeys& keys)
     : recorder_(recorder),
+      limits_(recorder.table().limits()),
       rows_(recorder.rows()),
       meta_(recorder.meta()),
       state_(meta_.late),
       keys_(keys),
-      table_(rows_.map(), rows_.space(), state_),
+      table_(rows_.map(), rows_.space(), state_, limits_),
       was_open_(state_.is_open()) {
   rows_.deletes().is_recording = was_open_;
 }
@@ -80,7 +81,7 @@ void LateApplier::ForgetClosedEras() {
     if (!era->debtors.empty() || era->era == meta_.mode.era) continue;
     const bool is_needed = !IsStrongEra(era->era) || std::ranges::any_of(era->cursors, is_branch);
     std::size_t& kept = IsStrongEra(era->era) ? kept_strong : kept_eventual;
-    if (!is_needed || ++kept > LateState::kMaxEras) era = state_.eras.erase(era);
+    if (!is_needed || ++kept > limits_.max_late_eras) era = state_.eras.erase(era);
   }
 }
 
@@ -134,7 +135,7 @@ LateStatus LateApplier::Run(const SetFallback& set) {
   if (set.policy.is_allowed) {
     if (meta_.mode.mode != Mode::kStrong) return LateStatus::kNotStrong;
     if (meta_.history) return LateStatus::kHasHistory;
-    if (state_.is_full()) return LateStatus::kFull;
+    if (state_.IsFull(limits_)) return LateStatus::kFull;
     // Deletes have left no markers so far, and a node that was restored from a copy may have an earlier base.
     if (!was_open_) RaiseFloor(version());
     state_.FindOrAdd(meta_.mode.era).debtors.clear();
@@ -185,7 +186,7 @@ LateStatus LateApplier::Run(const LateWrites& late) {
   bool may_stop = true;
   for (std::size_t i = 0; i < decoded.size(); ++i) {
     // The places within the entries are known only if these continue the cursor's chain.
-    if (displaced_bytes_ > kMaxDisplacedBytes && std::exchange(may_stop, false) &&
+    if (displaced_bytes_ > limits_.max_displaced_bytes && std::exchange(may_stop, false) &&
         PlaceAfterLate(late.follows, late.entries) == late.end) {
       end = PlaceAfterLate(late.follows, std::span(late.entries).first(i));
       break;

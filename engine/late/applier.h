@@ -24,9 +24,6 @@ struct SwitchStep;
 
 class LateApplier {
  public:
-  // An entry decides no further origin entry once the values that it has displaced exceed this.
-  static constexpr std::size_t kMaxDisplacedBytes = std::size_t{4} << 20;
-
   // `keys` gets those that the overlay points to.
   LateApplier(history::Recorder& recorder, RangeKeys& keys);
 
@@ -67,6 +64,7 @@ class LateApplier {
   Version version() const { return {meta_.mode.era, index().value(), 0}; }
 
   history::Recorder& recorder_;
+  const KvLimits& limits_;
   RowOverlay& rows_;
   KvMeta& meta_;
   LateState& state_;

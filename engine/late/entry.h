@@ -75,7 +75,7 @@ enum class LateStatus : std::uint8_t {
   kChanged,    // `follows`, `listed` or `since` is not the current one
   kNotStrong,  // these three refuse to allow fallback
   kHasHistory,
-  kFull,     // `LateState::is_full`
+  kFull,     // `LateState::IsFull`
   kNotOpen,  // the era of `LateWrites`
 };
 struct LateReply {

@@ -68,13 +68,13 @@ bool IsQuorumWithSelf(const Raft& raft, const NodeSet& others) {
 
 }  // namespace
 
-bool LateDrain::Window::is_full() const {
+bool LateDrain::Window::IsFull(const Options& options) const {
   SentPage sum;
   for (const SentPage& page : sent) {
     sum.bytes += page.bytes;
     sum.writes += page.writes;
   }
-  return sum.bytes >= kWindowBytes || sum.writes >= kWindowWrites;
+  return sum.bytes >= options.late_window_bytes || sum.writes >= options.late_window_writes;
 }
 
 void LateDrain::Drain::Restart() {
@@ -274,7 +274,8 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
   if (window.is_idle()) {
     if (drain.retry_at != kNever) return;
     if (context.step.space == Space::kLow ||
-        std::cmp_greater_equal(std::ranges::count_if(drains_, is_busy), kMaxNamespaces)) {
+        std::cmp_greater_equal(std::ranges::count_if(drains_, is_busy),
+                               context.step.options.max_late_drains)) {
       drain.retry_at = context.step.now.mono + context.step.options.heartbeat;
       return;
     }
@@ -285,7 +286,8 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
     const bool needs_branch = (window.next->lost > 0 || !raft.late().IsOpen(window.id.era)) &&
                               cursor.branch == NodeId() && !IsFallbackLog(raft, window.id);
     if (!needs_branch || window.sent.empty()) {
-      INVARIANT(std::cmp_less_equal(std::ranges::count_if(drains_, is_busy), kMaxNamespaces));
+      INVARIANT(std::cmp_less_equal(std::ranges::count_if(drains_, is_busy),
+                                    context.step.options.max_late_drains));
       if (needs_branch) cursor = {context.self(), OriginPlace()};
       SendPage(context, raft, drain, *std::move(window.next));
       window.next.reset();
@@ -293,7 +295,7 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
   }
   if (!window.sent.empty()) ArmRetry(context.step, drain);
   const OriginSeq after = window.sent.empty() ? late.decided.seq : window.sent.back().end.seq;
-  if (!window.next && !window.reader.is_reading() && !window.is_full() &&
+  if (!window.next && !window.reader.is_reading() && !window.IsFull(context.step.options) &&
       after < late.log.durable())
     window.reader.Read(context.step, window.id, late.log, after);
 }
@@ -301,7 +303,7 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
 void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, LatePage page) {
   Window& window = drain.window;
   const Cursor& cursor = drain.cursors.at(window.id);
-  REQUIRE(!window.is_full());
+  REQUIRE(!window.IsFull(context.step.options));
   REQUIRE(page.end.seq <= context.late.logs().at(window.id).log.durable());
   INVARIANT(cursor.branch == NodeId() || cursor.branch == context.self());
   SOMETIMES(page.lost > 0, "late.gap_skipped");
@@ -374,7 +376,7 @@ void LateDrain::OnTimer(ReplicaContext& context) {
     drain.pause = std::min(drain.pause * 2, step.options.election_timeout_max * 2);
     drain.Restart();
     // A namespace that waits for a window gets its turn meanwhile.
-    if (has_stalled && drains_.size() > kMaxNamespaces)
+    if (has_stalled && drains_.size() > step.options.max_late_drains)
       drain.retry_at = step.now.mono + step.options.heartbeat * 2;
     context.groups.Touch(group);
   }

@@ -7,7 +7,7 @@
 //   A copy that ends before the cursor is compared with the logs of the other members (place_query.h).
 // Invariants: only durable entries leave the node. A debt is settled only once the era's entries are deleted, and no restart can
 //   bring the node back to writing in that era.
-// Limits: `kMaxNamespaces` windows per node, each of `kWindowBytes` and one more page.
+// Limits: `max_late_drains` windows per node, each of `late_window_bytes` and one more page.
 // Source: docs/internals/late-writes.md.
 #pragma once
 #include <deque>
@@ -22,10 +22,6 @@ namespace quorate {
 
 class LateDrain {
  public:
-  static constexpr std::size_t kMaxNamespaces = 2;
-  static constexpr std::size_t kWindowBytes = std::size_t{1} << 20;
-  static constexpr std::size_t kWindowWrites = 512;
-
   static bool IsOwnRequest(RequestId id) { return id > kFirstRequest; }
 
   // Continues in the groups that the step has touched. `may_keep_logs`: see `LateLogs::Release`.
@@ -59,7 +55,7 @@ class LateDrain {
     std::optional<LatePage> next = {};
 
     bool is_idle() const { return sent.empty() && !reader.is_reading() && !next; }
-    bool is_full() const;
+    bool IsFull(const Options& options) const;
   };
   struct Drain {
     std::map<LateLogId, Cursor> cursors;

@@ -27,12 +27,12 @@ void LateReader::Request(StepContext& step, const LateLogId& id, OriginSeq first
   REQUIRE(after_ < first);
   REQUIRE(first <= end_.seq);
   const EraOptions& options = step.options.era;
-  const std::size_t count = std::min(options.max_entries, kMaxPageEntries);
+  const std::size_t count = std::min(options.max_entries, step.options.max_late_page_entries);
   const OriginSeq last = std::min(end_.seq, OriginSeq(first.value() + count - 1));
   probed_ = std::min(last, OriginSeq(first.value() + OriginRead::kEntriesProbed - 1));
   request_ = step.last_port_request = Next(step.last_port_request);
   step.out.Emit(ReadOrigin{request_, id.group, id.era, id.origin, first, last,
-                           std::min(options.max_bytes, kMaxPageBytes)});
+                           std::min(options.max_bytes, step.options.max_late_page_bytes)});
 }
 
 std::optional<LatePage> LateReader::OnRead(StepContext& step, const OriginLog& log,

@@ -30,10 +30,6 @@ struct LatePage {
 
 class LateReader {
  public:
-  // A page is applied in one event-loop iteration. A larger entry is a page of its own.
-  static constexpr std::size_t kMaxPageEntries = 256;
-  static constexpr std::size_t kMaxPageBytes = std::size_t{32} << 10;
-
   // Starts to read the page that follows entry `after`, and abandons any other read. Requires: dropped <= after < last.
   void Read(StepContext& step, const LateLogId& id, const OriginLog& log, OriginSeq after);
   bool is_reading() const { return request_ != PortRequest(); }

@@ -33,10 +33,10 @@ LateEra& LateState::FindOrAdd(std::uint32_t era) {
   return at != eras.end() && at->era == era ? *at : *eras.insert(at, LateEra{era});
 }
 
-bool LateState::is_full() const {
+bool LateState::IsFull(const KvLimits& limits) const {
   const auto has_debt = [](const LateEra& era) { return !era.debtors.empty(); };
-  return list.bytes > kMaxListBytes ||
-         std::cmp_greater_equal(std::ranges::count_if(eras, has_debt), kMaxEras);
+  return list.bytes > limits.max_late_list_bytes ||
+         std::cmp_greater_equal(std::ranges::count_if(eras, has_debt), limits.max_late_eras);
 }
 
 bool LateState::IsOpen(std::uint32_t era) const {

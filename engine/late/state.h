@@ -3,7 +3,7 @@
 // Model: a *late write* was acknowledged outside the Raft log and outside the cut of its era: by a member that a switch left
 //   out, or by a node in fallback. An era is *open* while its late writes are accepted: while a member has a *debt* in it, or
 //   while it is the current one and allows fallback. A *cursor* is the last decided entry of one origin's log.
-// Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest kMaxEras
+// Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest `max_late_eras`
 //   with absentees or a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
 //   No era is open while there is a history.
 // Stored: part of the meta row; needs cluster version 6.
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "engine/eventual/origin_log.h"
+#include "engine/options.h"
 #include "engine/raft/configuration.h"
 
 namespace quorate {
@@ -56,9 +57,6 @@ struct MarkerSet {
 };
 
 struct LateState {
-  static constexpr std::uint64_t kMaxListBytes = std::uint64_t{256} << 20;
-  static constexpr std::size_t kMaxEras = 16;
-
   std::vector<LateEra> eras;
   FallbackPolicy fallback;
   std::uint64_t fallback_change = 0;  // how often the policy was set
@@ -87,7 +85,7 @@ struct LateState {
   // Whether any era is open. Only then do deletes leave markers or raise the floor.
   bool is_open() const { return fallback.is_allowed || (!eras.empty() && !Debtors().empty()); }
   // It blocks a switch without a member and fallback, but never a drain.
-  bool is_full() const;
+  bool IsFull(const KvLimits& limits) const;
   // Whether the namespace has never used late writes.
   bool empty() const { return eras.empty() && fallback_change == 0 && marker_set + listed == 0; }
   // Of Table::kLate.

@@ -64,14 +64,15 @@ bool IsLateRow(std::string_view key, std::string_view value) {
 }
 
 absl::StatusOr<ConflictReport> ListLateRecords(const MapPort& map, const MapSpace& space,
-                                               const LateState& state, const ConflictQuery& query) {
+                                               const LateState& state, const ConflictQuery& query,
+                                               const KvLimits& limits) {
   ConflictReport page;
   page.late_listed = state.listed;
   page.late_cleared = state.listed - state.list.count;
   if (state.list.count == 0) return page;
   const absl::StatusOr<MapPage> stored =
       map.Scan(space, Table::kLate, LateKey(kLateListPrefix, query.from), std::nullopt,
-               {.rows = kConflictPageRecords, .bytes = kConflictPageBytes});
+               {.rows = limits.conflict_page_records, .bytes = limits.conflict_page_bytes});
   if (!stored.ok()) return stored.status();
   for (const MapRow& row : stored->rows) {
     std::optional<Conflict> record = DecodeLateRecord(row.key, row.value);
@@ -109,7 +110,7 @@ void LateTable::AddMarker(std::string_view key, RowView marker) {
   marker.flags &= ~(kRowReplaces | kRowSeen);
   Insert(std::move(stored_key), EncodeRow(marker), rows);
   state_.markers.highest = std::max(state_.markers.highest, rank);
-  if (rows.count < kMaxMarkers && rows.bytes < kMaxMarkerBytes) return;
+  if (rows.count < limits_.max_markers && rows.bytes < limits_.max_marker_bytes) return;
   state_.floor = std::max(state_.floor, state_.old_markers.highest);
   StartMarkerSet();
 }

@@ -31,17 +31,14 @@ std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view 
 bool IsLateRow(std::string_view key, std::string_view value);
 // A page without members. The store scans only forwards, so `is_latest` gets the first page, without values.
 absl::StatusOr<ConflictReport> ListLateRecords(const MapPort& map, const MapSpace& space,
-                                               const LateState& state, const ConflictQuery& query);
+                                               const LateState& state, const ConflictQuery& query,
+                                               const KvLimits& limits);
 
 class LateTable {
  public:
-  // Of one set.
-  static constexpr std::uint64_t kMaxMarkers = 500'000;
-  static constexpr std::uint64_t kMaxMarkerBytes = std::uint64_t{128} << 20;
-
   // It keeps the floor, the totals and the digests in `state`.
-  LateTable(const MapPort& map, const MapSpace& space, LateState& state)
-      : map_(map), space_(space), state_(state) {}
+  LateTable(const MapPort& map, const MapSpace& space, LateState& state, const KvLimits& limits)
+      : map_(map), space_(space), state_(state), limits_(limits) {}
 
   // Its version is {} if there is none. Valid until the next call.
   RowView FindMarker(std::string_view key);
@@ -65,6 +62,7 @@ class LateTable {
   const MapPort& map_;
   const MapSpace& space_;
   LateState& state_;
+  const KvLimits& limits_;
   std::map<std::string, std::string> staged_;
   std::set<char> dropped_;
   std::optional<std::string> marker_;  // that was found last

@@ -138,9 +138,9 @@ const char* RefusalText(SwitchStatus status) {
   UNREACHABLE("switch status");
 }
 
-SwitchGuards GuardsOf(const LateState& late) {
+SwitchGuards GuardsOf(const LateState& late, const KvLimits& limits) {
   return {.awaits_late_writes = late.is_open(),
-          .is_late_list_full = late.is_full(),
+          .is_late_list_full = late.IsFull(limits),
           .allows_fallback = late.fallback.is_allowed};
 }
 

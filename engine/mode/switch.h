@@ -57,7 +57,7 @@ struct SwitchGuards {
   friend bool operator==(const SwitchGuards&, const SwitchGuards&) = default;
 };
 // Without `has_history`.
-SwitchGuards GuardsOf(const LateState& late);
+SwitchGuards GuardsOf(const LateState& late, const KvLimits& limits);
 
 struct SwitchReply {
   SwitchStatus status = SwitchStatus::kSwitched;

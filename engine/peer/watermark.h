@@ -18,8 +18,6 @@ struct Watermark {
   friend constexpr auto operator<=>(const Watermark&, const Watermark&) = default;
 };
 
-inline constexpr std::size_t kMaxPastBoots = 64;
-
 // Whether the disk whose past boots these are has never reached `heard`. Boots before the first one cannot be judged, and
 // pass. Requires: `past_boots` ascend.
 bool LacksWatermark(std::span<const Watermark> past_boots, Watermark heard);

@@ -10,7 +10,6 @@ namespace quorate {
 namespace {
 
 constexpr std::int64_t kPatienceBetweenOffers = 4;  // election timeouts
-constexpr int kMaxDeferredCampaigns = 3;
 
 bool CouldTakeOver(const StepContext& context, const Progress& peer) {
   return !peer.needs_state && context.peers.SessionOf(peer.node) != LinkSession() &&
@@ -154,8 +153,8 @@ void Raft::OnLeaderLinkDown(const StepContext& context) {
 
 // A replica that cannot apply leaves elections to the others. If none of them wins, it may hold the only log that can: it
 // then campaigns, but leads only to replicate that log and to transfer leadership.
-bool Raft::DefersCampaign() {
-  if (!needs_state_ || deferred_campaigns_ == kMaxDeferredCampaigns) return false;
+bool Raft::DefersCampaign(const Options& options) {
+  if (!needs_state_ || deferred_campaigns_ == options.max_deferred_campaigns) return false;
   ++deferred_campaigns_;
   return true;
 }

@@ -236,9 +236,6 @@ struct VersionNotice {
   friend bool operator==(const VersionNotice&, const VersionNotice&) = default;
 };
 
-// Every replica ends an apply batch at the multiples of this index, so all know their digest there.
-inline constexpr std::uint64_t kDigestCheckpointEvery = 256;
-
 // The digest of the sender's strong state at `index`. Needs cluster version 2.
 struct DigestReport {
   Index index;

@@ -261,7 +261,7 @@ void Raft::OnTimer(StepContext& context) {
   // A disk that does not answer can make no vote durable, and a leader without a disk is none.
   if (context.disk_stalled) context.out.Drop(DropReason::kDiskStalled);
   if (!Promotable()) context.out.Drop(DropReason::kNotPromotable);
-  if (context.disk_stalled || !Promotable() || DefersCampaign() ||
+  if (context.disk_stalled || !Promotable() || DefersCampaign(context.options) ||
       (is_restored_ && group_ != kSystemGroup && context.is_version_stale)) {
     SetLeader(context, NodeId());
     return ResetElectionTimer(context);

@@ -350,7 +350,7 @@ class Raft {
   void OnTimeoutNow(StepContext& context, NodeId from);
   void AskForVotes(StepContext& context, VoteKind kind, Term proposed);
   void CountVotes(StepContext& context);
-  bool DefersCampaign();
+  bool DefersCampaign(const Options& options);
   bool AwaitsSlowVotes(const StepContext& context) const;
   void NoteElection(StepContext& context, VoteKind kind, NodeId candidate);
   void OnLeaderTimer(StepContext& context);
@@ -494,8 +494,8 @@ class Raft {
   Revision restored_revision_;
   Term term_at_boot_;
   std::optional<MonoTime> writes_doubted_at_;
-  bool has_lost_branch_ = false;  // the state has applied entries that the leader's log lacks
-  int deferred_campaigns_ = 0;    // since a leader was last heard
+  bool has_lost_branch_ = false;        // the state has applied entries that the leader's log lacks
+  std::size_t deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;           // entries to be applied are being read; 0 = none
   bool compacting_ = false;          // a flush was asked for, to drop the log's prefix behind it

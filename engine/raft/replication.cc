@@ -8,15 +8,6 @@
 #include "engine/raft/retention.h"
 
 namespace quorate {
-namespace {
-
-// More than this may still be waiting for a busy link, where a second copy would add to the delay.
-constexpr std::size_t kCheapToResendBytes = 16 << 10;
-// Of a batch while late writes are expected: a returning node catches up, and each delete also writes a marker.
-// It does not limit reads of the log, because each of those waits for a sync.
-constexpr std::size_t kMaxOpenEraApplyBytes = 16 << 10;
-
-}  // namespace
 
 bool Raft::QuorumLacksSpace(const StepContext& context) const {
   const Leader* leader = leadership();
@@ -444,8 +435,10 @@ void Raft::OnResendTimer(StepContext& context, Leader& leader, Progress& peer) {
         peer.resend_at = kNever;
         return;
       }
+      // Much may still be waiting for a busy link, where a second copy would add to the delay.
       // An empty append follows the others on the link. It is refused if one of them was lost.
-      if (peer.in_flight_bytes > kCheapToResendBytes && peer.next >= log_.first()) {
+      if (peer.in_flight_bytes > context.options.cheap_to_resend_bytes &&
+          peer.next >= log_.first()) {
         SendAppend(context, peer, {});
       } else {
         BecomeProbing(peer);
@@ -487,7 +480,10 @@ void Raft::EmitApply(StepContext& context) {
     const Entry& entry = log_.At(at);
     bytes += CostOf(entry);
     if (!entries.empty() && bytes > context.options.max_apply_bytes) break;
-    if (!entries.empty() && bytes > kMaxOpenEraApplyBytes && late().is_open()) break;
+    // A returning node catches up, and each delete also writes a marker. Reads of the log have no such limit, because each
+    // of those waits for a sync.
+    if (!entries.empty() && bytes > context.options.max_open_era_apply_bytes && late().is_open())
+      break;
     entries.push_back(entry);
   }
   EmitApplyOf(context, std::move(entries));
@@ -497,8 +493,9 @@ void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
   if (needs_state_) return;  // it was given up while the entries were being read
   const Index first = Next(applied_.index);
   INVARIANT(applied_.index + Count(entries.size()) <= commit_);
-  const std::uint64_t to_checkpoint =
-      kDigestCheckpointEvery - applied_.index.value() % kDigestCheckpointEvery;
+  // Every replica ends a batch at these indexes, so all know their digest there.
+  const std::uint64_t every = context.options.digest_checkpoint_every;
+  const std::uint64_t to_checkpoint = every - applied_.index.value() % every;
   if (entries.size() > to_checkpoint) entries.resize(to_checkpoint);
   // Late writes are small for the work that they cause, so a batch has only one such entry.
   const auto late_entry = std::ranges::find(entries, EntryKind::kLate, &Entry::kind);

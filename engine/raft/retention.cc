@@ -3,11 +3,6 @@
 #include <algorithm>
 
 namespace quorate {
-namespace {
-
-constexpr std::int64_t kAbsenceInElectionTimeouts = 150;  // two minutes by default
-
-}  // namespace
 
 void BeginCatchUp(Progress& peer, const RaftLog& log, const Options& options, MonoTime now) {
   peer.catch_up = {.max_bytes = 2 * log.BytesAfter(peer.match) + options.log_budget_bytes / 8,
@@ -30,7 +25,8 @@ Index NeededByFollowers(std::span<const Progress> peers, const RaftLog& log, con
     const bool is_within_limits =
         (log.last().index - has).value() <= options.KeptForLagging() &&
         log.BytesAfter(has) <= max_bytes &&
-        now - peer.there_at() < options.election_timeout_max * kAbsenceInElectionTimeouts;
+        now - peer.there_at() <
+            options.election_timeout_max * static_cast<std::int64_t>(options.max_absence_timeouts);
     if (is_within_limits || peer.catch_up) needed = std::min(needed, has);
   }
   return needed;

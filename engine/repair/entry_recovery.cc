@@ -33,7 +33,9 @@ class EntrySearch {
     }
   }
 
-  std::optional<LogBatch> Run() {
+  // `budget`: in bytes that are encoded or hashed, so that the search takes milliseconds.
+  std::optional<LogBatch> Run(std::size_t budget) {
+    budget_ = budget;
     const std::uint64_t last_found = batch_.before.seq.value() + writes_.size();
     const bool lacks_one = last_found + 1 == anchor_.last_unreadable();
     if (!lacks_one && last_found != anchor_.last_unreadable()) return std::nullopt;
@@ -43,9 +45,6 @@ class EntrySearch {
   }
 
  private:
-  // In bytes that are encoded or hashed, so that the search takes milliseconds.
-  static constexpr std::size_t kBudget = std::size_t{4} << 20;
-
   std::vector<OriginEntry>& entries() { return batch_.origin_entries; }
 
   void EncodeEntry(std::size_t i) {
@@ -66,7 +65,7 @@ class EntrySearch {
       EncodeEntry(i);
     }
     while (!IsConfirmed()) {
-      if (spent_ > kBudget || !NextOrders()) return false;
+      if (spent_ > budget_ || !NextOrders()) return false;
     }
     return true;
   }
@@ -88,7 +87,7 @@ class EntrySearch {
     entries().insert(entries().begin(), OriginEntry());
     std::size_t at = 0;
     for (std::uint64_t ms = MillisOf(batch_.before.stamp);
-         ms <= MillisOf(anchor_.place.stamp) && spent_ <= kBudget; ++ms) {
+         ms <= MillisOf(anchor_.place.stamp) && spent_ <= budget_; ++ms) {
       for (std::uint64_t counter = 0; counter < kCountersTried; ++counter) {
         entries()[at].stamp = Stamp((ms << kCounterBits) + counter);
         for (; at + 1 < entries().size() && entries()[at + 1].stamp < entries()[at].stamp; ++at)
@@ -102,6 +101,7 @@ class EntrySearch {
   const GapAnchor& anchor_;
   LogBatch batch_;
   std::vector<std::vector<EventualWrite>> writes_;  // of each entry
+  std::size_t budget_ = 0;
   std::size_t spent_ = 0;
 };
 
@@ -111,7 +111,7 @@ EntryRecovery::EntryRecovery(std::uint32_t era, OriginId origin, std::vector<Ori
                              GapAnchor anchor)
     : era_(era), origin_(origin), starts_(std::move(starts)), anchor_(std::move(anchor)) {}
 
-bool EntryRecovery::AddPage(std::string_view bytes) {
+bool EntryRecovery::AddPage(std::string_view bytes, const Options& options) {
   std::optional<ReadablePage> page = DecodeReadablePage(bytes, range_);
   if (!page) return false;
   for (MapRow& stored : page->rows) {
@@ -124,19 +124,21 @@ bool EntryRecovery::AddPage(std::string_view bytes) {
     if (!is_in_gap || row.changed_by() != VersionOf(era_, origin_, stamp)) continue;
     bytes_ += MemoryOfRow(stored);
     rows_.emplace(stamp, std::move(stored));
-    for (; bytes_ > kMaxBytes; rows_.erase(rows_.begin()))
+    for (; bytes_ > options.max_recovery_row_bytes; rows_.erase(rows_.begin()))
       bytes_ -= MemoryOfRow(rows_.begin()->second);
   }
-  INVARIANT(bytes_ <= kMaxBytes);
+  INVARIANT(bytes_ <= options.max_recovery_row_bytes);
   INVARIANT(rows_.empty() == (bytes_ == 0));
   if (page->next) range_.from = *page->next;
   return page->next.has_value();
 }
 
-std::optional<LogBatch> EntryRecovery::Recover() const {
+std::optional<LogBatch> EntryRecovery::Recover(const Options& options) const {
   REQUIRE(!starts_.empty());
   for (const OriginPlace& start : starts_) {
-    if (std::optional<LogBatch> batch = EntrySearch(start, anchor_, rows_).Run()) return batch;
+    if (std::optional<LogBatch> batch =
+            EntrySearch(start, anchor_, rows_).Run(options.max_recovery_search_bytes))
+      return batch;
   }
   return std::nullopt;
 }

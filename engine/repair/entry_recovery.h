@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/options.h"
 #include "engine/repair/origin_gap.h"
 #include "engine/repair/row_pages.h"
 
@@ -19,9 +20,6 @@ namespace quorate {
 
 class EntryRecovery {
  public:
-  // Of rows in memory. The oldest are dropped first.
-  static constexpr std::size_t kMaxBytes = std::size_t{8} << 20;
-
   // `starts`: the places from which the entries up to the anchor are of use.
   EntryRecovery(std::uint32_t era, OriginId origin, std::vector<OriginPlace> starts,
                 GapAnchor anchor);
@@ -29,8 +27,9 @@ class EntryRecovery {
   // The range of the state to read next.
   Payload NextRange() const { return EncodeRowRange(range_); }
   // false: the scan is over.
-  bool AddPage(std::string_view bytes);
-  std::optional<LogBatch> Recover() const;
+  // The oldest rows are dropped beyond `max_recovery_row_bytes`.
+  bool AddPage(std::string_view bytes, const Options& options);
+  std::optional<LogBatch> Recover(const Options& options) const;
 
  private:
   std::uint32_t era_;

@@ -479,13 +479,13 @@ bool LogRepair::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
   const auto found = passes_.find(log);
   const bool is_wanted =
       done.ok && found != passes_.end() && found->second.gap && logs.BoundsOf(log);
-  if (is_wanted && recovery_->entries.AddPage(done.bytes.bytes())) {
+  if (is_wanted && recovery_->entries.AddPage(done.bytes.bytes(), logs.step().options)) {
     ReadRows(logs);
     return true;
   }
   const Recovery recovery = *std::exchange(recovery_, std::nullopt);
   if (!is_wanted) return true;  // the next round starts over
-  std::optional<LogBatch> batch = recovery.entries.Recover();
+  std::optional<LogBatch> batch = recovery.entries.Recover(logs.step().options);
   const bool is_recovered = batch && FillGap(logs, log, found->second, *std::move(batch));
   SOMETIMES(is_recovered, "repair.entry_from_rows");
   if (!is_recovered) found->second.not_in_rows.insert(recovery.hole);

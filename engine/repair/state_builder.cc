@@ -10,8 +10,6 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMaxBytesVerifiedAtOnce = std::size_t{512} << 10;
-
 // Adds a row's index rows, or deletes them if `value` is nullopt.
 void ChangeIndexes(const MapRow& row, const std::optional<std::string>& value,
                    std::vector<MapChange>& changes) {
@@ -140,7 +138,7 @@ StateBuilder::Outcome StateBuilder::ReadRows(const MapSpace& space, std::string_
 absl::StatusOr<ReadablePage> StateBuilder::ReadPage(const MapSpace& space,
                                                     const RowRange& range) const {
   return map_.ScanReadable(space, range.table, range.from, range.to,
-                           {kScanPage.rows, options_.snapshot_chunk_bytes});
+                           {options_.kv.scan_page_rows, options_.snapshot_chunk_bytes});
 }
 
 // ---- building the new state ------------------------------------------------------------------------------------
@@ -173,7 +171,7 @@ StateBuilder::Outcome StateBuilder::SetTarget(const rebuild::SetTarget& target) 
   machine_.reset();
   check_.reset();
   if (!DecodeMeta(target.meta.bytes(), meta_)) return absl::DataLossError("malformed meta row");
-  if (!target.is_own || gaps_.size() > kMaxGaps) gaps_ = DigestedTables();
+  if (!target.is_own || gaps_.size() > options_.max_rebuild_gaps) gaps_ = DigestedTables();
   if (MatchesTarget()) gaps_.clear();
   return Result{.is_done = MatchesTarget()};
 }
@@ -205,7 +203,8 @@ StateBuilder::Outcome StateBuilder::TakeRows(std::string_view page) {
         pending_.empty() ? std::nullopt : DecodeReadablePage(page, pending_.back());
     if (!rows) return absl::InvalidArgumentError("malformed page");
     NoteGap(*rows);
-    if (gaps_.size() > kMaxGaps) return absl::ResourceExhaustedError("too many gaps");
+    if (gaps_.size() > options_.max_rebuild_gaps)
+      return absl::ResourceExhaustedError("too many gaps");
     if (absl::Status written = Overwrite(*std::move(rows)); !written.ok()) return written;
   }
   return Result{.bytes = pending_.empty() ? Payload() : EncodeRowRange(pending_.back())};
@@ -222,9 +221,9 @@ StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
 void StateBuilder::NoteGap(const ReadablePage& page) {
   REQUIRE(!pending_.empty());
   const RowRange& range = pending_.back();
-  if (page.end && page.end != page.next && gaps_.size() <= kMaxGaps)
+  if (page.end && page.end != page.next && gaps_.size() <= options_.max_rebuild_gaps)
     gaps_.push_back({range.table, *page.end, page.next ? page.next : range.to});
-  INVARIANT(gaps_.size() <= kMaxGaps + 1);
+  INVARIANT(gaps_.size() <= options_.max_rebuild_gaps + 1);
 }
 
 absl::Status StateBuilder::Overwrite(ReadablePage page) {
@@ -233,7 +232,7 @@ absl::Status StateBuilder::Overwrite(ReadablePage page) {
   RowRange& range = pending_.back();
   const Table table = range.table;
   absl::StatusOr<MapPage> old =
-      map_.Scan(space_, table, range.from, page.end ? page.end : range.to, kScanPage);
+      map_.Scan(space_, table, range.from, page.end ? page.end : range.to, ScanPageOf(options_.kv));
   if (!old.ok()) return old.status();
   if (old->more) {
     page.next = old->rows.back().key + '\0';
@@ -275,7 +274,7 @@ StateBuilder::Outcome StateBuilder::Verify() {
     if (absl::Status written = WriteMeta(meta_); !written.ok()) return written;
     check_.emplace(space_, meta_.applied, std::nullopt);
   }
-  const absl::StatusOr<bool> is_finished = check_->GoOn(map_, kMaxBytesVerifiedAtOnce);
+  const absl::StatusOr<bool> is_finished = check_->GoOn(map_, options_.rebuild_check_bytes);
   if (!is_finished.ok()) return is_finished.status();
   if (!*is_finished) return Result();
   const absl::Status opens = StateMachine::Open(map_, space_, options_.kv).status();

@@ -18,9 +18,6 @@ namespace quorate {
 
 class StateBuilder {
  public:
-  // A state with more unreadable ranges than this is fetched as a whole.
-  static constexpr std::size_t kMaxGaps = 4096;
-
   // Both must outlive the builder.
   StateBuilder(MapPort& map, const Options& options) : map_(map), options_(options) {}
 

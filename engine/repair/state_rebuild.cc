@@ -9,8 +9,6 @@
 namespace quorate {
 namespace {
 
-constexpr int kMaxRowRequestAttempts = 5;
-
 // Long enough for a member with a usable state to become the leader and to send its first chunk.
 Duration WaitBeforeRebuild(const Options& options) { return options.election_timeout_max * 3; }
 
@@ -131,7 +129,7 @@ bool IsOutvoted(const Target& target, const std::optional<Target>& own, std::vec
                 const Configuration& members) {
   if (own) states.push_back(*own);
   const Index index = target.position.applied.index;
-  DigestTally tally(target.owner);
+  DigestTally tally(target.owner, 1);
   for (const Target& state : states) {
     KvMeta meta;
     if (state.position != target.position || !DecodeMeta(state.meta.bytes(), meta)) continue;
@@ -167,7 +165,6 @@ void CheckRoundInvariants(const auto& round) {
   }
   if (!round.request) return;
   INVARIANT(round.request->attempts > 0);
-  INVARIANT(round.request->attempts <= kMaxRowRequestAttempts);
   INVARIANT(round.request->entry || is_in(Phase::kSurvey, Phase::kFill, Phase::kMerge));
   INVARIANT(!round.request->entry || is_in(Phase::kAdvance, Phase::kMerge, Phase::kReplay));
   INVARIANT(!is_in(Phase::kFill) || round.request->to == round.donors.front());
@@ -458,8 +455,9 @@ void StateRebuild::SendRequest(const Logs& logs) {
   StepContext& step = logs.step();
   Request& request = *round_->request;
   if (step.version < kClusterVersion5 || step.peers.SessionOf(request.to) == LinkSession() ||
-      request.attempts == kMaxRowRequestAttempts)
+      std::cmp_equal(request.attempts, step.options.max_row_request_attempts))
     return OnNoReply(logs);
+  INVARIANT(std::cmp_less(request.attempts, step.options.max_row_request_attempts));
   if (request.attempts++ == 0) round_->awaited = NewRebuildId(logs);
   request.resend_at = step.now.mono + step.options.election_timeout_min * request.attempts +
                       step.options.TimeToSend(step.options.snapshot_chunk_bytes);

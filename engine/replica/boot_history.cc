@@ -2,9 +2,11 @@
 
 namespace quorate {
 
-BootHistory::BootHistory(const Recovered& recovered) : past_boots_(recovered.past_boots) {
-  if (past_boots_.size() > kMaxPastBoots)
-    past_boots_.erase(past_boots_.begin(), past_boots_.end() - kMaxPastBoots);
+BootHistory::BootHistory(const Recovered& recovered, std::size_t max_boots)
+    : past_boots_(recovered.past_boots) {
+  if (past_boots_.size() > max_boots)
+    past_boots_.erase(past_boots_.begin(),
+                      past_boots_.end() - static_cast<std::ptrdiff_t>(max_boots));
 }
 
 void BootHistory::Store(ReplicaContext& context) {

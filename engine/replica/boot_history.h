@@ -23,7 +23,7 @@ class BootHistory {
     PersistSeq write;  // that records it
   };
 
-  explicit BootHistory(const Recovered& recovered);
+  BootHistory(const Recovered& recovered, std::size_t max_boots);
 
   // Stores the history once the disk or the cluster version calls for it. In each step, from the first on: the boot record
   // overwrites the previous boot's count.

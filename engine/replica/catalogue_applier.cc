@@ -31,9 +31,8 @@ CatalogueApplier::Result CatalogueApplier::ApplyEntries(const Raft& system,
   for (const Entry& entry : batch.entries) {
     applied.upto = {at, entry.term};
     if (entry.kind == EntryKind::kCommand) {
-      const Catalogue::Applied done =
-          catalogue_.ApplyEntry(at, entry.payload.bytes(), system.ConfigurationAt(at).configuration,
-                                options.kv.nonce_window);
+      const Catalogue::Applied done = catalogue_.ApplyEntry(
+          at, entry.payload.bytes(), system.ConfigurationAt(at).configuration, options.kv);
       changed = true;
       applied.results.push_back({at, done.took_effect, Payload(EncodeCatalogueReply(done.reply))});
     } else if (entry.kind == EntryKind::kClusterVersion) {

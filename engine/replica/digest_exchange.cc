@@ -9,21 +9,22 @@ NodeId OwnWitness(const Raft& raft) {
 
 }  // namespace
 
-void DigestExchange::OnStateOpened(const Raft& raft, Digest digest) {
+void DigestExchange::OnStateOpened(const Options& options, const Raft& raft, Digest digest) {
   Forget(raft.group());
   if (raft.group() == kSystemGroup || raft.mode().mode != Mode::kStrong) return;
   if (raft.state_fault() == StateFault::kLost) return;
-  groups_.emplace(raft.group(), Group{DigestTally(raft.self()), digest});
+  groups_.emplace(raft.group(),
+                  Group{DigestTally(raft.self(), options.max_digest_samples), digest});
   unsettled_.insert(raft.group());
 }
 
 void DigestExchange::OnApplied(StepContext& context, Raft& raft, Digest digest) {
   const auto known = groups_.find(raft.group());
   if (known == groups_.end() || raft.mode().mode != Mode::kStrong)
-    return OnStateOpened(raft, digest);
+    return OnStateOpened(context.options, raft, digest);
   known->second.digest = digest;
   unsettled_.insert(raft.group());
-  if (raft.applied().value() % kDigestCheckpointEvery != 0) return;
+  if (raft.applied().value() % context.options.digest_checkpoint_every != 0) return;
   Group* const group = Find(raft);
   if (group == nullptr) return;
   SOMETIMES(true, "digest.checkpoint_reported");

@@ -2,7 +2,7 @@
 //
 // Model: every replica judges itself, so the leader has no special weight. Once per interval a replica reports its applied index
 //   and digest to the members that have not yet reported the same, and a member that knows its own digest at that index replies.
-//   Under load replicas are rarely at the same index, so each also reports at every checkpoint (`kDigestCheckpointEvery`).
+//   Under load replicas are rarely at the same index, so each also reports at every checkpoint (`digest_checkpoint_every`).
 //   A namespace whose members all agree costs no message and no timer until it applies an entry or a member restarts.
 //   A replica that is outvoted (digest_tally.h) discards its state, and Raft replaces it with a snapshot.
 // Invariants: nothing is stored or written to a log, so a restart starts the comparison again. Nothing is sent or judged before
@@ -24,7 +24,7 @@ class DigestExchange {
   void Enable() { enabled_ = true; }
 
   // The state machine has this digest at `raft.applied()`: at boot, and after a snapshot has replaced the state.
-  void OnStateOpened(const Raft& raft, Digest digest);
+  void OnStateOpened(const Options& options, const Raft& raft, Digest digest);
   // The same after entries were applied.
   void OnApplied(StepContext& context, Raft& raft, Digest digest);
   void OnReport(StepContext& context, Raft& raft, NodeId from, const DigestReport& report);

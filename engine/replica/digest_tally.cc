@@ -5,7 +5,7 @@ namespace quorate {
 void DigestTally::Add(NodeId member, Index index, Sample sample) {
   std::map<Index, Sample>& samples = members_[member].samples;
   samples.insert_or_assign(index, sample);
-  if (samples.size() > kMaxSamples) samples.erase(samples.begin());
+  if (samples.size() > max_samples_) samples.erase(samples.begin());
 }
 
 std::optional<DigestTally::Sample> DigestTally::Find(NodeId member, Index index) const {

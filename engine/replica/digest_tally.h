@@ -3,7 +3,7 @@
 // Model: replicas that have applied the same index must have the same digest. A digest wins at an index when a majority of the
 //   voters has it. A replica that received its state as a snapshot only repeats its source, so the two count as one witness
 //   until the copy is confirmed. Without a winner no replica is condemned.
-// Invariants: at most `kMaxSamples` are kept for each member, those of the highest indexes.
+// Invariants: at most `max_samples` are kept for each member, those of the highest indexes.
 // Time: none. Errors: none. Threads: none.
 #pragma once
 #include <cstddef>
@@ -17,8 +17,6 @@ namespace quorate {
 
 class DigestTally {
  public:
-  static constexpr std::size_t kMaxSamples = 16;
-
   struct Sample {
     Digest digest;
     NodeId witness;  // the replica itself, or the source of its unconfirmed snapshot
@@ -29,7 +27,7 @@ class DigestTally {
     kDiverged,   // another digest has a majority
   };
 
-  explicit DigestTally(NodeId self) : self_(self) {}
+  DigestTally(NodeId self, std::size_t max_samples) : self_(self), max_samples_(max_samples) {}
 
   // Records a member's digest at `index`, this replica's included, in place of an earlier one.
   void Add(NodeId member, Index index, Sample sample);
@@ -54,6 +52,7 @@ class DigestTally {
   bool HasMajority(const NodeSet& voters, Index index, Digest digest) const;
 
   NodeId self_;
+  std::size_t max_samples_;
   std::map<NodeId, Member> members_;
 };
 

@@ -7,11 +7,9 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMaxSyncsKept = 8;
 constexpr std::size_t kMinSyncsForMedian = 3;
 constexpr std::int64_t kTimesSlowerThanPeers = 4;
 constexpr int kFaultsOfFlapping = 3;
-constexpr int kMaxMemoryDoublings = 6;
 constexpr std::int64_t kMemoriesUntilForgotten = 4;
 
 using Durations = absl::InlinedVector<Duration, 8>;
@@ -76,7 +74,7 @@ void DiskMonitor::OnSync(const StepContext& step, Duration took, std::uint64_t b
   if (took == Duration()) return;
   // A replica that catches up writes large batches. This allows for 50 MB/s.
   const Duration for_size = Microseconds(static_cast<std::int64_t>(bytes / 50));
-  if (syncs_.size() == kMaxSyncsKept) syncs_.erase(syncs_.begin());
+  if (syncs_.size() == step.options.max_sync_samples) syncs_.erase(syncs_.begin());
   syncs_.push_back({step.now.mono, std::max(took - for_size, Microseconds(1))});
   if (syncs_.size() < kMinSyncsForMedian) return;
   Durations times;
@@ -136,7 +134,7 @@ DiskCondition DiskMonitor::Judge(const StepContext& step) {
   if (was_faulty) fault_ended_at_ = now;
   if (is_slow || is_stalled) {
     if (!was_faulty) {
-      faults_ = std::min(faults_, kMaxMemoryDoublings) + 1;
+      faults_ = std::min(faults_, static_cast<int>(step.options.max_disk_fault_doublings)) + 1;
       fault_began_at_ = now;
     }
     return is_stalled ? DiskCondition::kStalled : DiskCondition::kSlow;

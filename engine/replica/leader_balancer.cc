@@ -13,10 +13,8 @@ namespace {
 constexpr std::int64_t kRoundsAfterLinkUp = 4;
 constexpr std::int64_t kRoundsAfterHandOver = 10;
 constexpr std::int64_t kRoundsAfterFailure = 30;
-constexpr int kMaxFailureDoublings = 5;
 // A peer that has led for so long since it was last barred starts from zero.
 constexpr std::int64_t kRoundsUntilForgotten = 600;
-constexpr std::size_t kMaxTransfersPerRound = 128;  // of one mode
 // A smaller difference is not worth the pause that a transfer causes.
 constexpr std::size_t kMinDifference = 3;
 
@@ -43,7 +41,9 @@ void LeaderBalancer::OnLeadershipFailed(const StepContext& step, NodeId peer) {
   const Duration interval = step.options.rebalance_every;
   Failures& failures = failures_[peer];
   if (now > failures.barred_until + interval * kRoundsUntilForgotten) failures.count = 0;
-  if (!IsBarred(peer, now)) failures.count = std::min(failures.count, kMaxFailureDoublings) + 1;
+  if (!IsBarred(peer, now))
+    failures.count =
+        std::min(failures.count, static_cast<int>(step.options.max_failure_doublings)) + 1;
   failures.barred_until = now + interval * (kRoundsAfterFailure << (failures.count - 1));
 }
 
@@ -107,7 +107,9 @@ void LeaderBalancer::Balance(ReplicaContext& context, Mode mode) {
     Raft& raft = context.groups.at(id);
     const std::size_t own = led_by[context.self()];
     const std::size_t voters = raft.configuration().incoming.size();
-    if (transfers == kMaxTransfersPerRound || own <= (total + voters - 1) / voters) return;
+    if (transfers == context.step.options.max_transfers_per_round ||
+        own <= (total + voters - 1) / voters)
+      return;
     NodeId target;
     std::size_t fewest = own;
     for (const Progress& peer : raft.leadership()->peers) {

@@ -7,7 +7,6 @@ namespace quorate {
 namespace {
 
 constexpr std::int64_t kElectionTimeoutsRemembered = 150;
-constexpr int kMaxBreaksCounted = 1000;
 
 }  // namespace
 
@@ -26,7 +25,7 @@ void LinkMonitor::OnLinkUp(const StepContext& step, NodeId peer, BootNumber boot
   History& link = links_[peer];
   const bool is_break = now < std::exchange(link.reconnect_by, MonoTime());
   if (!is_break || boot != step.peers.BootOf(peer)) return;
-  link.breaks = std::min(BreaksOf(peer, now) + 1, kMaxBreaksCounted);
+  link.breaks = std::min(BreaksOf(peer, now) + 1, static_cast<int>(step.options.max_link_breaks));
   link.forget_at = now + step.options.election_timeout_max * kElectionTimeoutsRemembered;
 }
 

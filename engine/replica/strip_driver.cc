@@ -53,7 +53,7 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
     return progress.asked_at + kStripEvery;
   const std::uint64_t written = slot->era.core().removable.count();
   if (!continues) progress.pace.StartRun(written);
-  const std::uint64_t rows = progress.pace.NextRows(written, step.options.era.collect_most);
+  const std::uint64_t rows = progress.pace.NextRows(written, step.options.era);
   progress.upto_ms = upto_ms;
   progress.asked_at = now;
   progress.query = step.last_port_request = Next(step.last_port_request);

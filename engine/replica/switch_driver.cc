@@ -157,7 +157,7 @@ void AddMembersAndDebts(const ReplicaView& view, Now now, const Raft& raft,
   outlook.voters = raft.configuration().incoming;
   outlook.learners = raft.configuration().learners;
   outlook.debtors = raft.late().Debtors();
-  outlook.guards = GuardsOf(raft.late());
+  outlook.guards = GuardsOf(raft.late(), view.options.kv);
   outlook.away = OutOfTouch(raft, now.mono, view.options.election_timeout_max);
   for (const Progress& peer : raft.leadership()->peers) {
     if (view.peers.SessionOf(peer.node) == LinkSession()) Insert(outlook.away, peer.node);

@@ -8,6 +8,7 @@ namespace quorate {
 // Requests wait for a cold start of the clock, so it must leave them time to complete.
 Timekeeper::Timekeeper(const Recovered& recovered, const Options& options)
     : clock_(recovered.identity.node, options.request_timeout / 2),
+      delays_(options.max_round_trip_samples),
       floor_(recovered.time_floor_ms) {
   // A switch to strong expires keys up to the clock bound ahead of cluster time.
   const auto bound_ms = static_cast<std::uint64_t>(options.era.clock.bound.ns / 1'000'000);

@@ -8,8 +8,6 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMaxConflictPolls = 64;
-
 MonoTime PollDeadline(const StepContext& step) {
   return step.now.mono +
          std::min(step.options.request_timeout, step.options.election_timeout_max * 2);
@@ -31,7 +29,8 @@ void ConflictPoll::OnClientRequest(ReplicaContext& context, const ClientRequest&
   if (!query || request.group == kSystemGroup)
     return RefusePoll(step, request.id, Refusal::kMalformed);
   if (raft == nullptr) return RefusePoll(step, request.id, Refusal::kNoReplica);
-  if (polls_.size() >= kMaxConflictPolls) return RefusePoll(step, request.id, Refusal::kBusy);
+  if (polls_.size() >= step.options.max_conflict_polls)
+    return RefusePoll(step, request.id, Refusal::kBusy);
   Poll poll{*std::move(query), PollDeadline(step), {context.self()}};
   const ConflictsRequest message{request.id, request.payload};
   for (const NodeId member : raft->configuration().Members()) {
@@ -50,7 +49,7 @@ void ConflictPoll::OnRequest(ReplicaContext& context, NodeId from, GroupId group
   // A query of a state that is discarded meanwhile gets no answer.
   std::erase_if(reads_, [&](const auto& read) { return read.second.deadline <= step.now.mono; });
   const std::optional<ConflictQuery> query = DecodeConflictQuery(request.query.bytes());
-  if (!query || group == kSystemGroup || reads_.size() >= kMaxConflictPolls ||
+  if (!query || group == kSystemGroup || reads_.size() >= step.options.max_conflict_polls ||
       context.groups.at(group).state_fault() != StateFault::kNone)
     return SendReply(context, from, group, {request.id, {}});
   const PortRequest id = step.last_port_request = Next(step.last_port_request);
@@ -86,7 +85,7 @@ void ConflictPoll::OnReply(ReplicaContext& context, NodeId from, const Conflicts
   std::optional<ConflictReport> page = DecodeConflictReport(reply.report.bytes());
   if (page && page->members.size() == 1) {
     page->members.front().node = from;
-    poll.report.Add(*std::move(page), poll.query);
+    poll.report.Add(*std::move(page), poll.query, context.step.options.kv);
     std::erase(poll.report.missing, from);
   }
   if (poll.awaited.empty()) Finish(context, reply.id);

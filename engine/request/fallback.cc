@@ -66,7 +66,7 @@ FallbackObstacle Fallback::WhyNotServed(const ReplicaView& view, const Raft& raf
   if (!Contains(raft.configuration().incoming, view.self()) || id.origin == OriginId() ||
       !raft.late().AllowsFallbackOn(view.self()))
     return FallbackObstacle::kNotVoter;
-  if (raft.late().is_full()) return FallbackObstacle::kListFull;
+  if (raft.late().IsFull(view.options.kv)) return FallbackObstacle::kListFull;
   const auto group = groups_.find(raft.group());
   const LateBacklog backlog = view.late.Pending(raft.group());
   const LateLog* const own = view.late.Find(id);

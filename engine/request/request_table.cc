@@ -5,8 +5,6 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kStaleTimers = 64;  // tolerated however few requests there are
-
 // Of two timers at the same instant, that of the lower request ID fires first.
 constexpr auto kLater = [](const auto& a, const auto& b) {
   return std::pair(a.at, a.id) > std::pair(b.at, b.id);
@@ -15,6 +13,7 @@ constexpr auto kLater = [](const auto& a, const auto& b) {
 }  // namespace
 
 PendingRequest& RequestTable::Add(const StepContext& step, const ClientRequest& request) {
+  max_stale_timers_ = step.options.max_stale_timers;
   if (free_.empty()) {
     free_.push_back(static_cast<Slot>(slots_.size()));
     slots_.emplace_back();
@@ -103,7 +102,7 @@ void RequestTable::DropStaleTimers() {
     std::pop_heap(timers_.begin(), timers_.end(), kLater);
     timers_.pop_back();
   }
-  if (timers_.size() <= 2 * by_id_.size() + kStaleTimers) return;
+  if (timers_.size() <= 2 * by_id_.size() + max_stale_timers_) return;
   std::erase_if(timers_, [&](const Timer& timer) { return IsStale(timer); });
   std::make_heap(timers_.begin(), timers_.end(), kLater);
 }

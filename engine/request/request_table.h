@@ -104,6 +104,7 @@ class RequestTable {
   std::deque<PendingRequest> slots_;
   std::vector<Slot> free_;
   std::vector<Timer> timers_;  // a heap, the earliest in front
+  std::size_t max_stale_timers_ = 0;
   std::size_t parked_ = 0;
   std::size_t own_ = 0;
   std::size_t bytes_ = 0;

@@ -24,7 +24,8 @@ TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLi
           .sizes = sizes,
           .max_range_rows = limits.max_range_rows,
           .max_range_bytes = limits.max_range_bytes,
-          .reply_space = kTxnReplyFactor * sizes.max_batch_bytes};
+          .reply_space = kTxnReplyFactor * sizes.max_batch_bytes,
+          .limits = &limits};
 }
 
 }  // namespace quorate

@@ -54,8 +54,9 @@ struct TxnContext {
   std::size_t max_range_rows = 0;
   std::size_t max_range_bytes = 0;
   std::size_t reply_space = 0;
+  const KvLimits* limits = &kDefaultKvLimits;
 };
-// For the first transaction of a batch.
+// For the first transaction of a batch. `limits` must outlive it.
 TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLimits& sizes,
                      const KvLimits& limits);
 

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "engine/map_port.h"
+#include "engine/options.h"
 
 namespace quorate {
 
@@ -28,7 +29,10 @@ struct ScanRange {
   std::optional<std::string_view> to;
   MapLimit page;  // how much to ask the map for at a time
 };
-inline constexpr MapLimit kScanPage{.rows = 1024, .bytes = std::size_t{1} << 20};
+constexpr MapLimit ScanPageOf(const KvLimits& limits) {
+  return {.rows = limits.scan_page_rows, .bytes = std::size_t{1} << 20};
+}
+inline constexpr MapLimit kScanPage = ScanPageOf(kDefaultKvLimits);
 
 // `scan_page(from)` gives the page that begins at `from`; `take(row)` may move out of the row.
 template <class ScanPage, class Take>

@@ -7,21 +7,20 @@
 namespace quorate::service {
 namespace {
 
-// One change can need two pages of each span's index in turn.
-constexpr int kMaxCatchUpTries = 64;
-// Enough for all indexes of a history with the default retention.
-constexpr std::size_t kIndexCacheBytes = std::size_t{32} << 20;
 constexpr Duration kIndexCacheLifetime = Seconds(30);
 
 }  // namespace
 
 struct CatchUpReader::Progress {
-  int failed_tries = 0;  // since one has read a change
-  history::IndexCache indexes{kIndexCacheBytes};
-  MonoTime indexes_empty_at;
+  history::IndexCache indexes;
+  std::size_t failed_tries = 0;  // since one has read a change
+  MonoTime indexes_empty_at = {};
 };
 
-CatchUpReader::CatchUpReader() : progress_(std::make_unique<Progress>()) {}
+CatchUpReader::CatchUpReader(const Options& options)
+    : max_tries_(options.max_catch_up_tries),
+      progress_(
+          std::make_unique<Progress>(Progress{history::IndexCache(options.index_cache_bytes)})) {}
 
 CatchUpReader::~CatchUpReader() = default;
 
@@ -40,8 +39,8 @@ absl::StatusOr<history::ChangePage> CatchUpReader::Read(const history::StoredSta
   absl::StatusOr<history::ChangePage> page = history::ChangePage{.next = query.from};
   if (is_waiting()) return page;
   const auto read = [&] { page = history::ReadChanges(stored, query, progress_->indexes); };
-  int& failed_tries = progress_->failed_tries;
-  if (loader_ == nullptr || failed_tries >= kMaxCatchUpTries) {
+  std::size_t& failed_tries = progress_->failed_tries;
+  if (loader_ == nullptr || failed_tries >= max_tries_) {
     read();
   } else if (!loader_->TryWithoutDisk(read) && page.ok()) {
     const std::uint64_t load = loader_->LoadMissing();

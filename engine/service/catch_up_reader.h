@@ -7,13 +7,14 @@
 #include <memory>
 
 #include "engine/history/changes.h"
+#include "engine/options.h"
 #include "engine/row_loader.h"
 
 namespace quorate::service {
 
 class CatchUpReader {
  public:
-  CatchUpReader();
+  explicit CatchUpReader(const Options& options);
   ~CatchUpReader();
 
   // Before the reads of an event-loop iteration. `loader` may be nullptr. Returns whether a wait has ended.
@@ -29,6 +30,7 @@ class CatchUpReader {
  private:
   struct Progress;
 
+  std::size_t max_tries_;  // one change can need two pages of each span's index in turn
   RowLoader* loader_ = nullptr;
   LoadTimer timer_{Duration()};
   MonoTime now_;

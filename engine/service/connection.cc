@@ -8,8 +8,7 @@
 namespace quorate::service {
 namespace {
 
-// Parsing such a write has held the event loop, and encoding it will. Other clients are served in between.
-constexpr std::size_t kMinBytesForBreak = std::size_t{4} << 20;
+// Parsing a large write has held the event loop, and encoding it will. Other clients are served in between.
 constexpr Duration kBreakBeforeLargeWrite = Milliseconds(1);
 
 std::size_t BytesOf(const std::vector<ReplyRow>& rows) {
@@ -243,7 +242,7 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
       context.Finish({id_, next_}, *std::move(result));
       return true;
     }
-    if (slot.summary.writes && slot.request_bytes >= kMinBytesForBreak) {
+    if (slot.summary.writes && slot.request_bytes >= context.options.large_write_bytes) {
       claimed_until_ = context.now.mono + kBreakBeforeLargeWrite;
       return false;
     }

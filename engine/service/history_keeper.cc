@@ -8,7 +8,6 @@
 namespace quorate::service {
 namespace {
 
-constexpr std::size_t kLeasesAtOnce = 1024;
 constexpr std::size_t kTrimPages = 2;  // of max_range_rows
 
 std::uint64_t InMillis(Duration span) { return static_cast<std::uint64_t>(span.ns / 1'000'000); }
@@ -59,14 +58,14 @@ bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
     seen_serial_ = 0;
   }
   const history::State& state = *machine.history();
-  const history::StagedTable table(machine.stored().map, machine.space());
-  ForgetRevoked(table, state.leases);
+  const history::StagedTable table(machine.stored());
+  ForgetRevoked(context, table, state.leases);
   if (seen_serial_ >= state.lease_serial) return true;
   history::TableCursor cursor(table, "t");
   std::size_t count = 0;
   for (bool has_row = cursor.Seek(history::NumberedKey('s', seen_serial_ + 1)); has_row;
        has_row = cursor.Next()) {
-    if (++count > kLeasesAtOnce) return false;
+    if (++count > context.options.leases_at_once) return false;
     const auto id = static_cast<std::int64_t>(history::NumberIn(cursor.value()));
     const std::optional<history::Lease> lease = table.FindLease(id);
     if (!lease) break;
@@ -85,8 +84,9 @@ bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
 }
 
 // A follower never looks at its timers, so it would keep those of revoked leases for ever.
-void LeaseTimers::ForgetRevoked(const history::StagedTable& table, std::uint64_t leases) {
-  for (std::size_t i = 0; i < kLeasesAtOnce && timers_.size() > 2 * leases; ++i) {
+void LeaseTimers::ForgetRevoked(const Context& context, const history::StagedTable& table,
+                                std::uint64_t leases) {
+  for (std::size_t i = 0; i < context.options.leases_at_once && timers_.size() > 2 * leases; ++i) {
     const auto next = timers_.upper_bound(last_checked_);
     last_checked_ = (next == timers_.end() ? timers_.begin() : next)->first;
     if (!table.FindLease(last_checked_) && table.status().ok()) Forget(last_checked_);
@@ -96,13 +96,13 @@ void LeaseTimers::ForgetRevoked(const history::StagedTable& table, std::uint64_t
 history::Steps LeaseTimers::TakeDue(const Context& context, const StateMachine& machine,
                                     std::size_t max_count) {
   const MonoTime now = context.now.mono - outage_;
-  const history::StagedTable table(machine.stored().map, machine.space());
+  const history::StagedTable table(machine.stored());
   const KvLimits& kv = context.options.kv;
   history::Steps steps;
   Size revoked;
-  for (std::size_t i = 0;
-       i < kLeasesAtOnce && NextDue() <= context.now.mono && steps.size() < max_count &&
-       revoked.rows < kv.max_range_rows && revoked.bytes < kv.max_txn_bytes;
+  for (std::size_t i = 0; i < context.options.leases_at_once && NextDue() <= context.now.mono &&
+                          steps.size() < max_count && revoked.rows < kv.max_range_rows &&
+                          revoked.bytes < kv.max_txn_bytes;
        ++i) {
     const std::int64_t id = due_.begin()->second;
     Timer& timer = timers_.at(id);

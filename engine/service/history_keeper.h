@@ -45,7 +45,8 @@ class LeaseTimers {
 
   void Schedule(std::int64_t lease, Timer& timer, MonoTime due);
   void Forget(std::int64_t lease);
-  void ForgetRevoked(const history::StagedTable& table, std::uint64_t leases);
+  void ForgetRevoked(const Context& context, const history::StagedTable& table,
+                     std::uint64_t leases);
 
   absl::btree_map<std::int64_t, Timer> timers_;
   absl::btree_set<std::pair<MonoTime, std::int64_t>> due_;

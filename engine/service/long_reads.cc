@@ -8,9 +8,6 @@
 namespace quorate::service {
 namespace {
 
-constexpr int kLongReadPagesAtOnce = 2;
-constexpr std::size_t kMaxKeyCountBytes = std::size_t{16} << 20;
-
 history::Result HistoryResultIn(const TxnResult& txn) {
   history::Result result;
   if (txn.results.size() != 1 || !txn.results[0].value || !Decode(*txn.results[0].value, result))
@@ -64,7 +61,8 @@ void LongReads::Advance(const Context& context) {
     bytes_ -= reads_.back().bytes();
     context.Finish(reads_.back().ticket, NotApplied(Refusal::kBusy));
   }
-  for (int i = 0; i < kLongReadPagesAtOnce && !reads_.empty() && !MustWait(context.now.mono); ++i) {
+  for (std::size_t i = 0;
+       i < context.options.long_read_pages && !reads_.empty() && !MustWait(context.now.mono); ++i) {
     LongRead read = std::move(reads_.front());
     reads_.pop_front();
     bytes_ -= read.bytes();
@@ -93,17 +91,15 @@ LongReads::PageOutcome LongReads::TryPage(const Context& context, const StateMac
   if (!read.pages) return PageOutcome::kUnreadable;
   history::PagedRead& pages = *read.pages;
   bool is_read = false;
-  const auto read_page = [&] {
-    is_read = ReadPage(machine, {kv.max_range_rows, kv.max_range_bytes}, pages, read.count);
-  };
+  const auto read_page = [&] { is_read = ReadPage(context, machine, pages, read.count); };
   const auto await = [&](std::uint64_t load) {
     SOMETIMES(true, "history.long_read_waited_for_load");
     load_ = load;
-    read.loads = MustWait(context.now.mono) ? read.loads + 1 : RowLoader::kMaxTries;
+    read.loads = MustWait(context.now.mono) ? read.loads + 1 : context.options.max_load_tries;
     return PageOutcome::kLoading;
   };
   const history::Read next = pages.Next();
-  if (loader_ == nullptr || read.loads >= RowLoader::kMaxTries) {
+  if (loader_ == nullptr || read.loads >= context.options.max_load_tries) {
     read_page();
   } else {
     NeededRows rows(kv);
@@ -134,8 +130,9 @@ std::optional<Result> LongReads::Continue(const Context& context, LongRead& read
   return std::move(read.result);
 }
 
-bool LongReads::ReadPage(const StateMachine& machine, MapLimit page, history::PagedRead& pages,
-                         history::KeyCounts::Progress& count) {
+bool LongReads::ReadPage(const Context& context, const StateMachine& machine,
+                         history::PagedRead& pages, history::KeyCounts::Progress& count) {
+  const MapLimit page{context.options.kv.max_range_rows, context.options.kv.max_range_bytes};
   const history::Read next = pages.Next();
   if (!next.count_only || next.keys.end.empty()) {
     const absl::StatusOr<TxnResult> answer =
@@ -149,7 +146,7 @@ bool LongReads::ReadPage(const StateMachine& machine, MapLimit page, history::Pa
       next.revision > history::Signed(machine.revision()))
     return false;
   history::KeyCounts& counts =
-      counts_.try_emplace(machine.space().group, kMaxKeyCountBytes).first->second;
+      counts_.try_emplace(machine.space().group, context.options.max_key_count_bytes).first->second;
   const absl::StatusOr<std::optional<std::int64_t>> keys =
       counts.Count(machine.stored(), next.keys, next.revision, page, count);
   if (const std::optional<std::int64_t> known = keys.value_or(std::nullopt)) pages.AddCount(*known);
@@ -162,9 +159,9 @@ void LongReads::LimitCounts(const Context& context) {
   for (auto counts = counts_.begin(); counts != counts_.end();) {
     const GroupId group = counts->first;
     bytes += counts->second.bytes();
-    const bool stays =
-        context.host.machine(group) != nullptr &&
-        (bytes <= 2 * kMaxKeyCountBytes || std::ranges::count(reads_, group, &LongRead::group) > 0);
+    const bool stays = context.host.machine(group) != nullptr &&
+                       (bytes <= 2 * context.options.max_key_count_bytes ||
+                        std::ranges::count(reads_, group, &LongRead::group) > 0);
     counts = stays ? std::next(counts) : counts_.erase(counts);
   }
 }

@@ -40,7 +40,7 @@ class LongReads {
     std::optional<history::PagedRead> pages = {};
     history::KeyCounts::Progress count = {};
     std::size_t other_bytes = 0;  // of the other steps
-    int loads = 0;                // for the next page
+    std::size_t loads = 0;        // for the next page
 
     std::size_t bytes() const { return other_bytes + (pages ? pages->bytes() : 0); }
     // Moves on to the next step that has paused, if there is one.
@@ -55,7 +55,7 @@ class LongReads {
   // nullopt: it is not complete yet.
   std::optional<Result> Continue(const Context& context, LongRead& read);
   // false: the revision is not readable any more.
-  bool ReadPage(const StateMachine& machine, MapLimit page, history::PagedRead& pages,
+  bool ReadPage(const Context& context, const StateMachine& machine, history::PagedRead& pages,
                 history::KeyCounts::Progress& count);
   void LimitCounts(const Context& context);
 

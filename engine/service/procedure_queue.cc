@@ -279,7 +279,8 @@ void ProcedureQueue::SendCommit(const Context& context, const Outlets& outlets) 
     next = {claim_->claimant,
             next.keys.empty() || claim.keys.empty() ? "" : next.keys + claim_->keys,
             std::max(next.until, claim_->until)};
-    if (next.keys.size() > KeyClaims::kMaxKeys * sizeof(std::uint32_t)) next.keys.clear();
+    if (next.keys.size() > context.options.kv.max_claimed_keys * sizeof(std::uint32_t))
+      next.keys.clear();
   }
   txn.Add(claim);
   claim.hold_ms = HoldMs(next.until - now);

@@ -52,6 +52,7 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
     Close(context, std::exchange(*open, {first.options, load}));
   }
   ReadBatch& batch = *open;
+  batch.tries_left = context.options.max_load_tries;
   SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);

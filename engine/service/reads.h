@@ -79,8 +79,8 @@ class Reads {
     std::size_t expected_bytes = 0;
     ClientRequest request = {};
     SwitchRetries retries = {};
-    int tries_left = RowLoader::kMaxTries;  // without the disk
-    bool awaits_load = false;               // once its empty result has arrived
+    std::size_t tries_left = 0;  // without the disk
+    bool awaits_load = false;    // once its empty result has arrived
   };
 
   static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);

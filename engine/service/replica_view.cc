@@ -73,7 +73,7 @@ absl::StatusOr<OpResult> ReplicaView::Read(const TxnOp& op, const TxnContext& co
                                            RoundEnvironment& environment) {
   RowLoader* const loader = host_->loader();
   std::unique_ptr<DirectLoad> load;
-  for (int tries = 0; !reads_pinned_; ++tries) {
+  for (std::size_t tries = 0; !reads_pinned_; ++tries) {
     if (!environment.LockHost()) return absl::UnavailableError("the node is stopping");
     if (load != nullptr) std::exchange(load, nullptr)->Finish();
     reads_pinned_ = pinned_ != nullptr;
@@ -81,7 +81,7 @@ absl::StatusOr<OpResult> ReplicaView::Read(const TxnOp& op, const TxnContext& co
     const auto read = [&] {
       if (!reads_pinned_) result = ReadLive(op, context);
     };
-    if (loader == nullptr || tries == RowLoader::kMaxTries) {
+    if (loader == nullptr || tries == max_load_tries_) {
       read();
     } else if (!loader->TryWithoutDisk(read)) {
       load = loader->TakeMissing();
@@ -93,7 +93,8 @@ absl::StatusOr<OpResult> ReplicaView::Read(const TxnOp& op, const TxnContext& co
     load->Read();
   }
   SOMETIMES(true, "procedure.read_pinned_state");
-  absl::StatusOr<OpResult> result = ReadState({*pinned_, space_, meta_}, op, context, date_ms_);
+  absl::StatusOr<OpResult> result =
+      ReadState({*pinned_, space_, meta_, *context.limits}, op, context, date_ms_);
   if (absl::IsDataLoss(result.status()) && environment.LockHost()) {
     host_->OnReadFailed(space_, result.status());
     environment.UnlockHost();

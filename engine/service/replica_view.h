@@ -38,6 +38,7 @@ class ReplicaView {
   bool HasNewerRow(const OpResult& result) const;
 
   const Host* host_;
+  std::size_t max_load_tries_ = host_->replica().options().max_load_tries;
   MapSpace space_;
   KvMeta meta_;
   std::uint64_t date_ms_ = 0;  // by which an eventual era hides expired keys

@@ -118,7 +118,7 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   SharedParts parts_;
   Acknowledged acknowledged_;
   LongReads long_reads_{options_.election_timeout_max};
-  WatchHub watches_{limits_, acknowledged_};
+  WatchHub watches_{options_, limits_, acknowledged_};
   HistoryKeeper keeper_;
   BlockPool pool_;  // for the connections' requests
   ConnectionId last_connection_;

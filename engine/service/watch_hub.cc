@@ -9,9 +9,6 @@
 namespace quorate::service {
 namespace {
 
-constexpr std::size_t kWatchPagesAtOnce = 16;
-constexpr std::size_t kSweptPagesAtOnce = 3;
-constexpr std::size_t kMaxPendingCommands = 256;
 // A client that reconnects to the same node within this time can resume from the feed.
 constexpr Duration kFeedLingers = Seconds(60);
 // It bounds how late an expiry is reported.
@@ -93,7 +90,7 @@ std::optional<WatchMessage> WatchHub::Take(StreamId id, std::size_t max_changes)
 }
 
 bool WatchHub::IsFull(StreamId id) const {
-  return streams_.at(id).commands.size() >= kMaxPendingCommands;
+  return streams_.at(id).commands.size() >= options_.max_watch_commands;
 }
 
 std::size_t WatchHub::HeldBytes(StreamId id) const {
@@ -133,7 +130,7 @@ void WatchHub::Advance(const Context& context) {
   if (changed_.empty() && runnable_.empty() && !is_tick) return;
   const KvLimits& kv = context.options.kv;
   const WatchRound fresh{.page = {kv.max_range_rows, kv.max_range_bytes},
-                         .pages_left = kWatchPagesAtOnce,
+                         .pages_left = options_.watch_pages,
                          .bytes_left = limits_.max_evaluated_bytes};
   // The shared cursor of each namespace, and the lagging watches together, have a budget of their own: neither starves.
   WatchRound round = fresh;
@@ -190,7 +187,7 @@ void WatchHub::Follow(const Context& context, GroupId group, WatchRound& round) 
   Watched& watched = found->second;
   if (!watched.watches.Follow(*machine, ExpiryDateOf(context, group), round))
     return EndAll(group, WatchEnd::kUnavailable, round);
-  round.pages_left = kSweptPagesAtOnce;
+  round.pages_left = options_.watch_sweep_pages;
   round.bytes_left = std::max(round.bytes_left, limits_.max_evaluated_bytes / 2 + 1);
   if (!watched.watches.Sweep(*machine, round)) return EndAll(group, WatchEnd::kUnavailable, round);
   if (watched.watches.is_behind() || watched.watches.has_expiries() ||

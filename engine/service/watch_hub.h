@@ -18,8 +18,8 @@ namespace quorate::service {
 class WatchHub final : public WatchApi {
  public:
   // The arguments must outlive it.
-  WatchHub(const Limits& limits, const Acknowledged& acknowledged)
-      : limits_(limits), acknowledged_(acknowledged) {}
+  WatchHub(const Options& options, const Limits& limits, const Acknowledged& acknowledged)
+      : options_(options), limits_(limits), acknowledged_(acknowledged) {}
 
   StreamId Open(GroupId group, bool needs_leader) override;
   void Close(StreamId id) override;
@@ -68,9 +68,10 @@ class WatchHub final : public WatchApi {
   void ReportProgress(Watched& watched, WatchRound& round);
   void LimitFeeds();
 
+  const Options& options_;
   const Limits& limits_;
   const Acknowledged& acknowledged_;
-  CatchUpReader reader_;
+  CatchUpReader reader_{options_};
   std::map<StreamId, WatchStream> streams_;
   std::map<GroupId, Watched> namespaces_;
   StreamId last_stream_;

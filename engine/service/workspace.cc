@@ -7,7 +7,6 @@ namespace quorate::service {
 namespace {
 
 constexpr std::size_t kBytesPerCopiedRow = 128;
-constexpr std::uint64_t kRowsPerCopiedPage = 64;
 // Without writes, the rows need not fit into the compares of one transaction.
 constexpr std::size_t kReaderRowsFactor = 4;
 
@@ -99,7 +98,7 @@ absl::StatusOr<TxnRow> Workspace::Find(std::string_view key) {
     if (!got) return absl::UnavailableError("the workspace has failed");
     row = &AddRow(key, {std::move(got->value), got->expiry_ms}, got->version);
   }
-  used_.covers_all_keys |= used_.keys.size() == KeyClaims::kMaxKeys;
+  used_.covers_all_keys |= used_.keys.size() == context_.limits->max_claimed_keys;
   if (std::exchange(row->used_by, procedure_) != procedure_ && !used_.covers_all_keys)
     used_.keys.push_back(Crc32c(key));
   const Content& content = row->content();
@@ -135,12 +134,13 @@ std::optional<std::string> Workspace::CoverFrom(std::string_view from, std::stri
     return std::prev(later)->second;
   const std::string end(later != ranges_.end() && IsBelowBound(later->first, to) ? later->first
                                                                                  : to);
-  std::optional<OpResult> page = ReadReplica(RangeOp{from, end, kRowsPerCopiedPage});
+  std::optional<OpResult> page =
+      ReadReplica(RangeOp{from, end, context_.limits->procedure_page_rows});
   if (!page) return std::nullopt;
   // The compare of the range has to pass the same tombstones, so a page that they have ended counts as a full one.
   const SizeLimits& sizes = context_.sizes;
-  if (page->value &&
-      page->rows.size() < std::min<std::size_t>(kRowsPerCopiedPage, context_.max_range_rows))
+  if (page->value && page->rows.size() < std::min<std::size_t>(context_.limits->procedure_page_rows,
+                                                               context_.max_range_rows))
     copied_bytes_ += MaxCopiedBytes(sizes) / sizes.max_batch_operations * context_.max_range_rows;
   for (ReplyRow& row : page->rows)
     AddRow(row.key, {std::move(row.value), row.expiry_ms}, row.version);
@@ -173,7 +173,8 @@ std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
 
 bool Workspace::is_wide() const {
   return has_counted_ || !ranges_.empty() ||
-         rows_.size() > std::min(KeyClaims::kMaxKeys, context_.sizes.max_batch_operations - 1);
+         rows_.size() >
+             std::min(context_.limits->max_claimed_keys, context_.sizes.max_batch_operations - 1);
 }
 
 bool Workspace::has_writes() const {

@@ -15,8 +15,6 @@ namespace quorate::service {
 namespace {
 
 constexpr std::size_t kTypicalWrites = 16;
-// Every replica applies a batch in one piece. A larger transaction is sent alone.
-constexpr std::size_t kMaxBatchedOperations = 1024;
 
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
@@ -99,7 +97,7 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
          open->writes.size() < context.limits.max_batch_txns &&
          open->bytes + write.bytes <= max_bytes &&
          open->operations + write.summary.operations <=
-             std::min(sizes.max_batch_operations, kMaxBatchedOperations) &&
+             std::min(sizes.max_batch_operations, context.options.max_batched_operations) &&
          open->values_returned + ValuesReturnedBy(write.summary) <= max_values;
 }
 

@@ -6,7 +6,6 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMinRoundTripSamples = 3;
-constexpr std::size_t kMaxRoundTripSamples = 8;
 constexpr Duration kRoundTripNoise = Milliseconds(4);  // busy event loops cause as much
 constexpr Duration kMaxRoundTripSample = Seconds(1);
 
@@ -25,7 +24,7 @@ void LinkDelays::OnNotice(NodeId peer, LinkSession session, const NoticeTiming& 
   link.offset = timing.sent - now;
   if (!timing.echo) return;
   std::vector<Duration>& samples = link.round_trips;
-  if (samples.size() == kMaxRoundTripSamples) samples.erase(samples.begin());
+  if (samples.size() == max_samples_) samples.erase(samples.begin());
   samples.push_back(std::clamp(now - *timing.echo, Duration(), kMaxRoundTripSample));
 }
 

@@ -15,6 +15,8 @@ namespace quorate {
 
 class LinkDelays {
  public:
+  explicit LinkDelays(std::size_t max_samples) : max_samples_(max_samples) {}
+
   // For a notice that is sent now.
   NoticeTiming TimingFor(NodeId peer, LinkSession session, MonoTime now) const;
   void OnNotice(NodeId peer, LinkSession session, const NoticeTiming& timing, MonoTime now);
@@ -29,6 +31,7 @@ class LinkDelays {
   };
 
   std::map<NodeId, Link> links_;
+  std::size_t max_samples_;
 };
 
 }  // namespace quorate

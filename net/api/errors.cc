@@ -219,7 +219,7 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
     case CatalogueStatus::kNotSupported:
       return GenericError("the default namespace cannot be dropped");
     case CatalogueStatus::kLimit:
-      static_assert(kMaxNamespaces == 1000);
+      static_assert(kDefaultKvLimits.max_namespaces == 1000);
       return GenericError(
           "cannot create the namespace: the limit of 1000 namespaces is reached; drop one "
           "first");

@@ -16,12 +16,12 @@ Error FallbackModeError() {
           "not applied: fallback is for strong namespaces; an eventual one needs no quorum"};
 }
 
-// One status stands for both limits of `LateState::is_full`.
+// One status stands for both limits of `LateState::IsFull`.
 Error LateLimitError(const NodeContext& node, GroupId group) {
   const LateSummary late = node.view.LateOf(group);
-  if (late.list_bytes > LateState::kMaxListBytes || late.owed_by.empty())
+  if (late.list_bytes > kDefaultKvLimits.max_late_list_bytes || late.owed_by.empty())
     return NotAppliedError(RefusalText(SwitchStatus::kLateListFull));
-  return GenericError(absl::StrCat("not applied: late writes of ", LateState::kMaxEras,
+  return GenericError(absl::StrCat("not applied: late writes of ", kDefaultKvLimits.max_late_eras,
                                    " eras are still owed, which is the limit; bring back node ",
                                    NodeIdsText(late.owed_by), ", or remove it with --lost"));
 }

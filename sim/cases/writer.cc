@@ -110,6 +110,11 @@ std::string Value(const std::optional<SizeLimits>& sizes) {
 
 using NamedValues = std::vector<std::pair<std::string, std::string>>;
 
+#define QUORATE_BIND_LIMIT(name, ...) , name
+#define QUORATE_ADD_NODE_LIMIT(name, ...) add(#name, name);
+#define QUORATE_ADD_ERA_LIMIT(name, ...) add("era." #name, name);
+#define QUORATE_ADD_KV_LIMIT(name, ...) add("kv." #name, name);
+
 // Every field: a new one breaks the build here.
 NamedValues ValuesOf(const Options& options) {
   NamedValues values;
@@ -122,8 +127,8 @@ NamedValues ValuesOf(const Options& options) {
                log_cache_bytes, snapshot_every, snapshot_bytes, log_keep, max_view_age,
                snapshot_chunk_bytes, max_requests, max_reads_per_round, max_parked_requests,
                max_lent_sessions, kv, era, seed, max_cluster_version, log_budget_bytes,
-               log_cache_budget_bytes, log_keep_lagging, rebalance_every, max_fallback_bytes] =
-      options;
+               log_cache_budget_bytes, log_keep_lagging, rebalance_every,
+               max_fallback_bytes QUORATE_NODE_LIMITS(QUORATE_BIND_LIMIT)] = options;
   add("heartbeat", heartbeat);
   add("election_timeout_min", election_timeout_min);
   add("election_timeout_max", election_timeout_max);
@@ -150,7 +155,7 @@ NamedValues ValuesOf(const Options& options) {
   const auto& [max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes,
                max_range_rows, max_range_bytes, max_sessions, session_window, session_window_bytes,
                max_expired_rows, nonce_window, lost_kept_ms, version1_sizes, max_txn_operations,
-               max_txn_bytes] = kv;
+               max_txn_bytes QUORATE_KV_LIMITS(QUORATE_BIND_LIMIT)] = kv;
   add("kv.max_key_bytes", max_key_bytes);
   add("kv.max_value_bytes", max_value_bytes);
   add("kv.max_batch_operations", max_batch_operations);
@@ -169,7 +174,7 @@ NamedValues ValuesOf(const Options& options) {
   const auto& [clock, era_resend, resend_most, notice, collect_every, collect_most, drop_every,
                keep_most, predrain_most, fenced_most, predrain_lag, max_entries, max_bytes,
                max_in_flight, max_pending, max_unmerged_bytes, cache_entries, cache_bytes,
-               max_in_flight_bytes] = era;
+               max_in_flight_bytes QUORATE_ERA_LIMITS(QUORATE_BIND_LIMIT)] = era;
   const auto& [bound, counter_bits] = clock;
   add("era.clock.bound", bound);
   add("era.clock.counter_bits", static_cast<std::uint64_t>(counter_bits));
@@ -198,6 +203,9 @@ NamedValues ValuesOf(const Options& options) {
   add("log_keep_lagging", log_keep_lagging);
   add("rebalance_every", rebalance_every);
   add("max_fallback_bytes", max_fallback_bytes);
+  QUORATE_NODE_LIMITS(QUORATE_ADD_NODE_LIMIT)
+  QUORATE_ERA_LIMITS(QUORATE_ADD_ERA_LIMIT)
+  QUORATE_KV_LIMITS(QUORATE_ADD_KV_LIMIT)
   return values;
 }
 

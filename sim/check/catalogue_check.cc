@@ -89,7 +89,7 @@ void CatalogueCheck::CheckMemory(NodeId node, Index applied, Catalogue copy) {
   for (const Index first : model_.Remembered()) {
     const CatalogueEffect& effect = *model_.At(first);
     const Catalogue::Applied again =
-        copy.ApplyEntry(Next(applied), effect.payload, Configuration{}, window_);
+        copy.ApplyEntry(Next(applied), effect.payload, Configuration{}, limits_);
     if (!verdicts_.Expect(
             Check::kExactlyOnce, again.took_effect == first && again.reply == effect.reply, [&] {
               return absl::StrCat("n", node.value(), " after entry ", applied.value(),

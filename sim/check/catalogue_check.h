@@ -33,8 +33,8 @@ namespace quorate::sim {
 class CatalogueCheck {
  public:
   // `verdicts` must outlive this.
-  CatalogueCheck(std::size_t nonce_window, Verdicts& verdicts, const NodeSet& members = {})
-      : model_(nonce_window, members), window_(nonce_window), verdicts_(verdicts) {}
+  CatalogueCheck(const KvLimits& limits, Verdicts& verdicts, const NodeSet& members = {})
+      : model_(limits, members), limits_(limits), verdicts_(verdicts) {}
 
   // A node asks for these entries of the system group to be written.
   void OnWritten(Index first, std::span<const Entry> entries);
@@ -66,7 +66,7 @@ class CatalogueCheck {
   void CheckMemory(NodeId node, Index applied, Catalogue copy);
 
   CatalogueModel model_;
-  std::size_t window_;
+  KvLimits limits_;
   Verdicts& verdicts_;
   // By whomever: two entries of one index and one term are the same (I-4).
   std::map<std::pair<Index, Term>, Entry> written_;

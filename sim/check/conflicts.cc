@@ -91,10 +91,28 @@ void ConflictCheck::OnStateReplaced(NodeId node, const MapSpace& space,
   });
 }
 
+// A full log drops its oldest records, even before it has stored them. Any write but the last of a key may have one.
+bool ConflictCheck::MayOverflow(GroupId group) const {
+  constexpr std::size_t kMaxOverheadBytes = 64;
+  std::size_t records = 0;
+  std::size_t bytes = 0;
+  for (const auto& [era, merged] : merged_) {
+    const auto* const all = era.group == group ? eras_.WritesOf(era) : nullptr;
+    if (all == nullptr) continue;
+    for (const auto& [key, writes] : *all) {
+      if (writes.size() < 2) continue;
+      records += writes.size() - 1;
+      for (const Eras::Write& write : writes)
+        bytes += kMaxOverheadBytes + key.size() + (write.value ? write.value->size() : 0);
+    }
+  }
+  return records > max_records_ || bytes > max_bytes_;
+}
+
 void ConflictCheck::OnEnd() {
   for (const auto& [era, merged] : merged_) {
     const auto* const all = eras_.WritesOf(era);
-    if (all == nullptr) continue;
+    if (all == nullptr || MayOverflow(era.group)) continue;
     for (const auto& [key, writes] : *all) CheckLosers(era, key, writes);
   }
 }

@@ -11,13 +11,18 @@
 #include <string_view>
 
 #include "engine/map_port.h"
+#include "engine/options.h"
 #include "sim/check/eras.h"
 
 namespace quorate::sim {
 
 class ConflictCheck {
  public:
-  ConflictCheck(Verdicts& verdicts, const Eras& eras) : verdicts_(verdicts), eras_(eras) {}
+  ConflictCheck(Verdicts& verdicts, const Eras& eras, const KvLimits& limits = kDefaultKvLimits)
+      : verdicts_(verdicts),
+        eras_(eras),
+        max_records_(limits.max_conflict_records),
+        max_bytes_(limits.max_conflict_bytes) {}
 
   void OnBoot(NodeId node);
   // Until its next boot, it may lose its records.
@@ -41,10 +46,13 @@ class ConflictCheck {
   };
 
   void CheckRecord(NodeId node, GroupId group, const MapChange& change);
+  bool MayOverflow(GroupId group) const;
   void CheckLosers(EraId era, const std::string& key, const std::vector<Eras::Write>& writes);
 
   Verdicts& verdicts_;
   const Eras& eras_;
+  std::size_t max_records_;
+  std::size_t max_bytes_;
   bool has_restarted_ = false;  // any node
   std::map<NodeId, Process> processes_;
   std::map<GroupId, std::set<std::string>> recorded_;

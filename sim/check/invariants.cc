@@ -16,7 +16,7 @@ struct Invariants::Parts : Checkers {
   Parts(Verdicts& verdicts, const Options& options)
       : Checkers(verdicts, options),
         era_rows(verdicts, eras),
-        conflicts(verdicts, eras),
+        conflicts(verdicts, eras, options.kv),
         late_writes(verdicts, eras),
         fallback_contents(verdicts, late_writes.fallback()),
         expiry(verdicts, options.era.clock.bound),

@@ -21,8 +21,9 @@ bool MayBeNamed(const std::string& name) {
 
 }  // namespace
 
-CatalogueModel::CatalogueModel(std::size_t nonce_window, const NodeSet& members)
-    : window_(std::max<std::uint64_t>(nonce_window, 1)),
+CatalogueModel::CatalogueModel(const KvLimits& limits, const NodeSet& members)
+    : limits_(limits),
+      window_(std::max<std::uint64_t>(limits.nonce_window, 1)),
       configured_(members),
       staying_(members),
       ever_(members) {
@@ -106,6 +107,10 @@ CatalogueEffect CatalogueModel::Decide(Index index, std::string_view payload) {
   const std::uint64_t highest = asker.done.rbegin()->first.value();
   while (asker.done.begin()->first.value() + window_ <= highest)
     asker.done.erase(asker.done.begin());
+  asker.last_used = index;
+  if (askers_.size() > limits_.max_nonce_nodes)
+    askers_.erase(std::ranges::min_element(askers_, {},
+                                           [](const auto& one) { return one.second.last_used; }));
   return effect;
 }
 
@@ -133,6 +138,10 @@ CatalogueReply CatalogueModel::Create(Index index, const CreateNamespace& create
     return {create.mode == one.mode ? CatalogueStatus::kExists : CatalogueStatus::kOtherMode,
             one.number};
   }
+  const auto living =
+      std::ranges::count_if(namespaces_, [](const Namespace& one) { return !one.dropped; });
+  if (std::cmp_greater_equal(living, limits_.max_namespaces))
+    return {CatalogueStatus::kLimit, GroupId(0)};
   const GroupId number = Next(namespaces_.back().number);
   namespaces_.push_back(
       {.number = number, .name = create.name, .born = index, .mode = create.mode});
@@ -171,7 +180,7 @@ CatalogueReply CatalogueModel::Change(Index index, const ChangeMembers& change) 
                             !Contains(lost_, change.add);
     if (!there && Contains(ever_, change.add) && !may_return)
       return reply(CatalogueStatus::kUsedNumber);
-    if (!there && wanted.size() >= kMaxMembers) return reply(CatalogueStatus::kLimit);
+    if (!there && wanted.size() >= limits_.max_members) return reply(CatalogueStatus::kLimit);
     wanted[change.add] = change.place;
     Insert(ever_, change.add);
   }

@@ -7,7 +7,6 @@
 //   took effect is answered with the first reply; of a node's nonces those of its last life count, in a window.
 //   Who is to be a member: until somebody asks for others, those that the group's own configurations say.
 // Invariants: indexes have no gap; a namespace is born once and dropped once at most.
-// Not modelled: more than `kMaxNamespaces` namespaces or nodes than the table of nonces has room for.
 // Errors: none; wrong calls are assertions.
 #pragma once
 #include <iterator>
@@ -42,7 +41,7 @@ struct CatalogueEffect {
 class CatalogueModel {
  public:
   // `members`: of the new cluster.
-  explicit CatalogueModel(std::size_t nonce_window, const NodeSet& members = {});
+  explicit CatalogueModel(const KvLimits& limits, const NodeSet& members = {});
 
   // Requires: index = applied + 1.
   const CatalogueEffect& Apply(Index index, const Entry& entry);
@@ -86,6 +85,7 @@ class CatalogueModel {
   struct Asker {
     std::pair<Incarnation, BootNumber> life;
     std::map<SessionSeq, Index> done;
+    Index last_used = {};
   };
 
   CatalogueEffect Decide(Index index, std::string_view payload);
@@ -94,6 +94,7 @@ class CatalogueModel {
   CatalogueReply Drop(Index index, const DropNamespace& drop);
   CatalogueReply Change(Index index, const ChangeMembers& change);
 
+  KvLimits limits_;
   std::uint64_t window_;
   std::vector<CatalogueEffect> effects_;  // from index 1
   std::vector<Namespace> namespaces_;

@@ -5,9 +5,6 @@
 namespace quorate::sim {
 namespace {
 
-// From engine/late/applier.h.
-constexpr std::size_t kDisplacedBytesOfAnEntry = std::size_t{4} << 20;
-
 // Whether the write lists this one among its ancestors (engine/eventual/seen.h).
 bool NamesAncestor(const EventualWrite& write, const Version& earlier) {
   if (write.seen.empty()) return earlier <= write.replaced;
@@ -67,12 +64,31 @@ void LateModel::OnCollect(const Version& upto, bool is_remembered) {
   OnRangeDeleted(upto);
 }
 
-void LateModel::OnWrite(const std::string& key, const Version& version) {
-  if (now_.is_open()) last_writes_[key] = {{version, {}}, version};
+void LateModel::OnWrite(const std::string& key, const Version& version, bool is_delete) {
+  if (!now_.is_open()) return;
+  last_writes_[key] = {{version, {}}, version};
+  if (is_delete) deleted_.insert(key);
+}
+
+void LateModel::OnExpiredRowRemoved(const std::string& key) {
+  if (const auto last = last_writes_.find(key); last != last_writes_.end())
+    AddMarker(key, last->second.rank);
+}
+
+void LateModel::EndEntry(const Version& version) {
+  for (const std::string& key : std::exchange(deleted_, {})) AddMarker(key, {version, {}});
+}
+
+// Scenarios allow only sets of one marker, or of the default size, which no run fills.
+void LateModel::AddMarker(const std::string& key, const Rank& rank) {
+  if (std::min(limits_.max_markers, limits_.max_marker_bytes) > 1 || rank <= floor_ ||
+      (key == last_marker_.first && rank <= last_marker_.second))
+    return;
+  floor_ = std::max(floor_, std::exchange(last_marker_, {key, rank}).second);
 }
 
 void LateModel::OnRangeDeleted(const Version& version) {
-  if (now_.is_open()) floor_ = std::max(floor_, version);
+  if (now_.is_open()) floor_ = std::max(floor_, Rank{version, {}});
 }
 
 // ---- debts, the policy and the list --------------------------------------------------------------------
@@ -83,7 +99,9 @@ void LateModel::Apply(const Context& context, std::string_view payload) {
       entry ? std::visit([&](const auto& one) { return this->Run(context, one); }, *entry)
             : LateStatus::kMalformed;
   summaries_[context.index] = now_;
-  if (!now_.is_open()) last_writes_.clear();
+  if (now_.is_open()) return;
+  last_writes_.clear();
+  last_marker_ = {};
 }
 
 void LateModel::SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes) {
@@ -113,7 +131,7 @@ LateStatus LateModel::Run(const Context& context, const SetFallback& set) {
     if (context.mode.mode == Mode::kEventual) return LateStatus::kNotStrong;
     if (context.has_history) return LateStatus::kHasHistory;
     if (IsFull()) return LateStatus::kFull;
-    if (!now_.is_open()) floor_ = {era, context.index.value(), 0};
+    if (!now_.is_open()) floor_ = {{era, context.index.value(), 0}, {}};
     fallback_eras_.insert(era);
     events_.push_back({Event::Kind::kAllowed, context.index, era});
   }
@@ -163,7 +181,7 @@ LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
   displaced_bytes_ = 0;
   std::size_t done = 0;
   for (; done < late.entries.size(); ++done) {
-    if (displaced_bytes_ > kDisplacedBytesOfAnEntry && places.back() == late.end) break;
+    if (displaced_bytes_ > limits_.max_displaced_bytes && places.back() == late.end) break;
     dot.seq = Next(dot.seq);
     Event event{Event::Kind::kDecided, context.index, late.era,
                 late.branch,           dot,           late.entries[done]};
@@ -197,7 +215,7 @@ bool LateModel::Judge(const Context& context, const Version& made, const Eventua
   const auto known = last_writes_.find(own.key);
   LastWrite last{{row ? row->version : Version(), {}}, {}};
   if (known != last_writes_.end()) last = known->second;
-  if (!row && last.rank <= Rank{floor_, {}}) last = {{floor_, {}}, {}};
+  if (!row && last.rank <= floor_) last = {floor_, {}};
   const bool is_ordered =
       context.mode.mode == Mode::kStrong && now_.IsOpen(made.era) && rank.first < here;
   if (is_ordered && rank == last.rank) return false;
@@ -214,6 +232,7 @@ bool LateModel::Judge(const Context& context, const Version& made, const Eventua
   Version writer = made;
   if (write.is_refresh) writer = eventual_eras_.contains(rank.first.era) ? rank.first : Version();
   last_writes_[own.key] = {rank, here, writer, !own.value};
+  if (!own.value) AddMarker(own.key, rank);
   ++now_.applied;
   return own.value || row;
 }
@@ -233,7 +252,9 @@ bool LateModel::HadSeen(const Version& made, const EventualWrite& write,
 bool LateModel::IsFull() const {
   std::set<std::uint32_t> eras;
   for (const auto& debt : now_.debts) eras.insert(debt.first);
-  return eras.size() >= LateState::kMaxEras;
+  // Scenarios allow only the default size of the list, which no run reaches, or less than any record.
+  return eras.size() >= limits_.max_late_eras ||
+         (!in_list_.empty() && limits_.max_late_list_bytes == 1);
 }
 
 bool LateModel::HasEntryBetween(Index after, Index upto) const {

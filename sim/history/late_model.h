@@ -64,6 +64,8 @@ class LateModel {
     absl::FunctionRef<Revision(const std::vector<KeyWrite>& changes)> store;
   };
 
+  explicit LateModel(const KvLimits& limits) : limits_(limits) {}
+
   // ---- entries
   void Apply(const Context& context, std::string_view payload);
   // `ending`: the mode before the step that completes a switch.
@@ -71,7 +73,9 @@ class LateModel {
   void OnRebase(const EraOutcome& merged);
   void OnCollect(const Version& upto, bool is_remembered);
   // An ordinary strong put or delete, even of an absent key.
-  void OnWrite(const std::string& key, const Version& version);
+  void OnWrite(const std::string& key, const Version& version, bool is_delete);
+  void OnExpiredRowRemoved(const std::string& key);
+  void EndEntry(const Version& version);
   void OnRangeDeleted(const Version& version);
 
   // ---- questions
@@ -113,8 +117,10 @@ class LateModel {
   // Returns whether clients can see a change.
   bool Judge(const Context& context, const Version& made, const EventualWrite& write);
   bool HadSeen(const Version& made, const EventualWrite& write, const LastWrite& last) const;
+  void AddMarker(const std::string& key, const Rank& rank);
   void AddRecord(Index index, const Version& made, const KeyWrite& write);
 
+  KvLimits limits_;
   Summary now_;
   std::map<Index, Summary> summaries_ = {{Index(), Summary()}};  // since that index
   std::map<Index, LateStatus> statuses_;
@@ -122,7 +128,9 @@ class LateModel {
   std::vector<Record> records_;
   std::set<List::key_type> in_list_;
   std::map<std::string, LastWrite> last_writes_;
-  Version floor_;
+  Rank floor_;
+  std::pair<std::string, Rank> last_marker_;
+  std::set<std::string> deleted_;          // by the current entry
   Version collected_;                      // in the current eventual era
   std::set<std::uint32_t> eventual_eras_;  // that have ended
   std::set<std::uint32_t> fallback_eras_;

@@ -92,7 +92,7 @@ KvReply ReferenceModel::Execute(Index index, const KeyTxn& txn) {
   if (txn.is_put() || txn.form == Form::kBatch) return ExecuteWrites(index, txn.writes);
   KeyWrite write = txn.writes.front();
   if (txn.form == Form::kIncrement) return ExecuteIncrement(index, write.key, txn.by);
-  if (txn.form == Form::kDelete) late_->OnWrite(write.key, {mode_.era, index.value(), 0});
+  if (txn.form == Form::kDelete) late_->OnWrite(write.key, {mode_.era, index.value(), 0}, true);
   if (!Current(write.key).value) return Found(ReplyStatus::kNotFound, write.key);
   if (txn.form == Form::kSetExpiry) write.value = Current(write.key).value;
   return ExecuteWrites(index, {write});
@@ -123,7 +123,7 @@ KvReply ReferenceModel::ExecuteWrites(Index index, const std::vector<KeyWrite>& 
   bool changed = false;
   KvReply reply = Refuse(ReplyStatus::kOk);
   for (const KeyWrite& write : writes) {
-    late_->OnWrite(write.key, {mode_.era, index.value(), 0});
+    late_->OnWrite(write.key, {mode_.era, index.value(), 0}, !write.value);
     const bool was_there = Current(write.key).value.has_value();
     if (write.value || was_there) {
       Write(index, write.key, write.value, write.value ? write.expiry_ms : 0);
@@ -161,7 +161,7 @@ bool ReferenceModel::StoreWrites(Index index, const ModelTxn& txn) {
   if (txn.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), 0});
   bool has_changed = false;
   for (const auto& [key, row] : txn.writes) {
-    late_->OnWrite(key, {mode_.era, index.value(), origin_});
+    late_->OnWrite(key, {mode_.era, index.value(), origin_}, !row);
     if (!row && !Current(key).value) continue;
     Write(index, key, row ? std::optional(row->value) : std::nullopt, row ? row->expiry_ms : 0);
     has_changed = true;

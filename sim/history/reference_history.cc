@@ -164,15 +164,14 @@ std::uint64_t HistoryModel::BytesFrom(std::int64_t revision) const {
 }
 
 void HistoryModel::CloseSpanIfFull(std::int64_t revision) {
-  constexpr std::uint64_t kMiB = 1 << 20;
   if (span_starts_.empty() || open_span_changes_ == 0) return;
   const std::int64_t start = span_starts_.back();
   const std::uint64_t bytes = BytesFrom(start);
   const std::uint64_t all_bytes =
-      max_bytes_ == 0 ? std::max(stored_bytes_, 256 * kMiB) : max_bytes_;
+      max_bytes_ == 0 ? std::max(stored_bytes_, limits_.unlimited_history_bytes) : max_bytes_;
   const bool is_long =
       max_revisions_ != 0 && std::cmp_greater_equal(revision - start, max_revisions_ / 20);
-  if ((open_span_changes_ >= min_span_changes_ || bytes >= kMiB) &&
+  if ((open_span_changes_ >= min_span_changes_ || bytes >= limits_.min_span_bytes) &&
       (start < now_.floor || is_long || bytes >= all_bytes / 20)) {
     span_starts_.push_back(revision);
     open_span_changes_ = 0;
@@ -230,7 +229,7 @@ bool HistoryModel::IsOverRetention() const {
 HistoryStatus HistoryModel::Grant(const history::Grant& grant, const TxnClock& clock,
                                   history::StepResult& result) {
   if (now_.leases.contains(grant.lease)) return HistoryStatus::kLeaseExists;
-  if (now_.leases.size() >= history::kMaxLeases) return HistoryStatus::kTooManyLeases;
+  if (now_.leases.size() >= limits_.max_leases) return HistoryStatus::kTooManyLeases;
   result.number = grant.lease;
   result.ttl_ms = grant.ttl_ms;
   // Every replica has to choose the same ID, so the choice is part of the log's meaning.

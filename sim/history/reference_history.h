@@ -71,6 +71,8 @@ history::Status LeaseRefusal(const HistoryState& state, std::int64_t lease, std:
 
 class HistoryModel {
  public:
+  explicit HistoryModel(const KvLimits& limits) : limits_(limits) {}
+
   // ---- the log. Each entry ends with `Seal`.
   // Requires for `Configure`: `Adopt` follows. The caller applies the writes, and then calls `Record`.
   ModelRequest Run(const history::Steps& steps, const TxnRules& rules, std::int64_t revision);
@@ -122,6 +124,7 @@ class HistoryModel {
   std::int64_t base_ = 0;
   std::uint64_t max_revisions_ = history::State().max_revisions;
   std::uint64_t max_bytes_ = history::State().max_bytes;
+  KvLimits limits_;
   std::uint64_t lease_serial_ = 0;
   std::deque<StoredChange> stored_;
   std::uint64_t stored_bytes_ = 0;

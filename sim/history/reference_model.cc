@@ -14,8 +14,6 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::size_t kMaxAskers = 64;
-
 KvReply WithoutRows(KvReply reply) {
   reply.rows.clear();
   reply.continuation.reset();
@@ -34,7 +32,8 @@ ReferenceModel::ReferenceModel(const KvLimits& limits, Index start)
       start_(start),
       applied_(start),
       horizon_(start),
-      late_(std::make_unique<LateModel>()) {
+      history_(limits),
+      late_(std::make_unique<LateModel>(limits)) {
   revisions_.push_back({start, Revision(0)});
   dates_.push_back({start, 0});
   stored_keys_[start] = 0;
@@ -49,6 +48,7 @@ const EntryEffect& ReferenceModel::Apply(Index index, const Entry& entry) {
   REQUIRE(index == Next(applied_));
   const Revision before = revision_;
   effects_.push_back(Decide(index, entry));
+  late_->EndEntry({mode_.era, index.value(), 0});
   applied_ = index;
   history_.RecordStaged(history::Signed(revision_));
   history_.Seal(index, mode_.mode == Mode::kEventual);
@@ -97,7 +97,11 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
       const bool ends = !ends_.empty() && ends_.begin()->first <= expire->upto_ms;
       PassTo(expire->upto_ms, index);
       if (ends) revision_ = Next(revision_);
-      size_.RemoveOver(dates_.back().date_ms, std::max<std::size_t>(limits_.max_expired_rows, 1));
+      const std::size_t most = std::max<std::size_t>(limits_.max_expired_rows, 1);
+      for (const auto& [expiry_ms, key] : size_.FirstOver(dates_.back().date_ms, most)) {
+        late_->OnExpiredRowRemoved(key);
+        size_.Put(key, std::nullopt, 0);
+      }
       break;
     }
     case EntryKind::kRestartHistory:
@@ -188,7 +192,7 @@ EntryEffect ReferenceModel::DecideOpening(Index index, std::string_view payload)
     asker.opened[nonce.seq] = index;
     while (asker.opened.begin()->first.value() + width <= asker.opened.rbegin()->first.value())
       asker.opened.erase(asker.opened.begin());
-    if (askers_.size() > kMaxAskers) {
+    if (askers_.size() > limits_.max_nonce_nodes) {
       askers_.erase(std::min_element(askers_.begin(), askers_.end(), [](auto& a, auto& b) {
         return a.second.last_used < b.second.last_used;
       }));

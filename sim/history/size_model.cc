@@ -19,11 +19,6 @@ void SizeModel::Put(const std::string& key, std::optional<std::uint64_t> value_b
   if (expiry_ms != 0) by_expiry_.emplace(expiry_ms, key);
 }
 
-void SizeModel::RemoveOver(std::uint64_t date_ms, std::size_t most) {
-  for (; most > 0 && !by_expiry_.empty() && by_expiry_.begin()->first <= date_ms; --most)
-    Put(std::string(by_expiry_.begin()->second), std::nullopt, 0);
-}
-
 std::vector<std::pair<std::uint64_t, std::string>> SizeModel::FirstOver(std::uint64_t date_ms,
                                                                         std::size_t most) const {
   std::vector<std::pair<std::uint64_t, std::string>> first;

@@ -22,9 +22,7 @@ class SizeModel {
   // nullopt: nothing is left under the key.
   void Put(const std::string& key, std::optional<std::uint64_t> value_bytes,
            std::uint64_t expiry_ms);
-  // The first rows in order of expiry, of those that are over by then.
-  void RemoveOver(std::uint64_t date_ms, std::size_t most);
-  // These rows, with their expiry times.
+  // The first rows in order of expiry, of those that are over by then, with their expiry times.
   std::vector<std::pair<std::uint64_t, std::string>> FirstOver(std::uint64_t date_ms,
                                                                std::size_t most) const;
   // An entry of an eventual era's log let go of what was over by the date of `upto` and is no later, as far as `end` in the table

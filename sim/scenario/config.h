@@ -72,6 +72,7 @@ struct ClusterConfig {
   std::int64_t vary_settings = 0;     // 1: each boot of each node draws its own (boot_options.h)
   std::int64_t old_release_until_ns = 0;  // earlier boots may run the previous release
   std::int64_t old_version = 0;           // of that release; 0: it follows from the seed
+  std::int64_t small_limits_parts = 0;    // the chance of each limit to be drawn small
   Options options;                        // seed filled in too
   ServiceConfig service;
 };

@@ -62,6 +62,7 @@ struct Field {
   std::vector<std::pair<std::string, std::int64_t>> words;  // may stand instead of a number
   bool share = false;         // one of a group of shares: not named while others are = 0
   bool gate = false;          // the rate or chance of its group: has to be there if the group is
+  std::int64_t small = 0;     // not 0: cluster.options.small_limits draws it up to here
   std::string unsupported{};  // not empty: anything but the default is refused with this
 };
 

@@ -159,6 +159,39 @@ void AddOptions(std::vector<Field>& fields) {
            "Milliseconds for which a node keeps values that lost a conflict; 0 keeps none.", 0);
 }
 
+struct LimitRow {
+  const char* name;
+  std::int64_t usual, min, small;
+  const char* help;
+  std::size_t& (*place)(Options&);
+};
+
+void AddTableLimits(std::vector<Field>& fields) {
+#define QUORATE_ROW(path, name, ...) \
+  {#name, __VA_ARGS__, [](Options& o) -> std::size_t& { return path.name; }},
+#define QUORATE_NODE_ROW(...) QUORATE_ROW(o, __VA_ARGS__)
+#define QUORATE_ERA_ROW(...) QUORATE_ROW(o.era, __VA_ARGS__)
+#define QUORATE_KV_ROW(...) QUORATE_ROW(o.kv, __VA_ARGS__)
+  static constexpr LimitRow kRows[] = {QUORATE_NODE_LIMITS(QUORATE_NODE_ROW) QUORATE_ERA_LIMITS(
+      QUORATE_ERA_ROW) QUORATE_KV_LIMITS(QUORATE_KV_ROW)};
+  Add(fields, "cluster.options.small_limits",
+      PerRun{Into(Cluster, &ClusterConfig::small_limits_parts)}, Chance("0"),
+      "Probability that each of the following options is drawn small, if it has its default.");
+  for (const LimitRow& row : kRows) {
+    const Unit unit = std::string_view(row.name).ends_with("_bytes") ? Unit::kBytes : Unit::kCount;
+    const PerRun target{[&row](RunConfig& c, std::int64_t v) {
+                          row.place(c.cluster.options) = static_cast<std::size_t>(v);
+                        },
+                        [&row](const RunConfig& c) {
+                          Options options = c.cluster.options;
+                          return static_cast<std::int64_t>(row.place(options));
+                        }};
+    Add(fields, std::string("cluster.options.") + row.name, target,
+        {unit, Render(unit, row.usual), row.min, row.usual}, row.help)
+        .small = row.small;
+  }
+}
+
 void AddTime(std::vector<Field>& fields) {
   Add(fields, "time.warm_up", InOut(Time, &TimeConfig::warm_up_ns), Span("\"500ms\""),
       "Initial period without random faults.");
@@ -229,6 +262,7 @@ void AddClusterFields(std::vector<Field>& fields) {
       "The cluster version of that release. With 0 it is 3 or 4 in a third of the runs, "
       "otherwise 1.");
   AddOptions(fields);
+  AddTableLimits(fields);
   AddServiceFields(fields);
   AddSpecial(
       fields, "cluster.namespaces",

@@ -310,6 +310,15 @@ class ScenarioReader {
       return Complaint("budget.wiped", "is \"none\": process.wipe would never happen");
     if (!wipes && !none_wiped)
       return Complaint("budget.wiped", "has no effect without process.wipe");
+    for (const char* name : {"max_late_list_bytes", "max_markers", "max_marker_bytes"}) {
+      const std::string path = Cat("cluster.options.", name);
+      const std::int64_t usual = Fields()[static_cast<std::size_t>(FindField(path))].high;
+      const auto is_modelled = [usual](std::int64_t value) { return value == 1 || value == usual; };
+      const DrawRule& rule = Rule(path);
+      if (rule.options.empty() ? rule.low != rule.high || !is_modelled(rule.low)
+                               : !std::ranges::all_of(rule.options, is_modelled))
+        return Complaint(path, "must be 1 or the default: the checks model no other size");
+    }
     absl::Status status = CheckWithinBudget();
     if (status.ok() && !resolved_) status = CheckClockBound(scenario_);
     return status.ok() ? CheckShares() : status;

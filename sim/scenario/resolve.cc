@@ -100,6 +100,22 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
   work.change_members_rate = 0;
 }
 
+// The highest value of such a field is its default.
+void DrawSmallLimits(const Variation& variation, RunConfig& config) {
+  for (const Field& field : Fields()) {
+    if (field.small == 0) continue;
+    const std::uint64_t site = NameKey(field.path);
+    const std::uint64_t bits = Prf(variation.SeedOfSetting(config.seed, site), site, kWholeRun, 1);
+    const auto& target = std::get<PerRun>(field.target);
+    if (Happens(config.cluster.small_limits_parts, bits) && target.get(config) == field.high)
+      target.set(config, Sample({DistKind::kLog, field.low, field.low, field.small}, Mix(bits)));
+  }
+  KvLimits& kv = config.cluster.options.kv;
+  kv.max_namespaces = std::max(kv.max_namespaces, config.namespaces.size());
+  const auto members = std::max<std::int64_t>(config.cluster.nodes - config.cluster.spares, 1);
+  kv.max_members = std::max(kv.max_members, static_cast<std::size_t>(members));
+}
+
 // Eventual namespaces keep the times and limits that the cluster has anyway.
 void SetEraOptions(Options& options) {
   EraOptions& era = options.era;
@@ -145,6 +161,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   for (std::int64_t i = 1; i <= config.cluster.extra_namespaces; ++i) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
+  DrawSmallLimits(scenario.variation, config);
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
   config.aim = scenario.aim;
   if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);

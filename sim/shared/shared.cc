@@ -84,7 +84,7 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
            .late = &invariants.late_writes()}),
       leases(verdicts, serial),
       committed(serial, connections, leases, verdicts),
-      catalogue(run_config.cluster.options.kv.nonce_window, verdicts, FirstMembers(run_config)),
+      catalogue(run_config.cluster.options.kv, verdicts, FirstMembers(run_config)),
       budget(nodes, static_cast<std::size_t>(run_config.budget.down),
              static_cast<std::size_t>(run_config.budget.wiped)),
       members(nodes, FirstMembers(run_config), catalogue) {

@@ -162,7 +162,7 @@ absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const K
       // A snapshot had replaced it. A failed write also fails the drop.
       if (one.group == space.group && space.generation < one.start.generation &&
           one.applied != EntryId{})
-        ConflictLog::Copy(map, space, {one.group, one.start.generation}).IgnoreError();
+        ConflictLog::Copy(map, space, {one.group, one.start.generation}, limits).IgnoreError();
     }
     if (absl::Status dropped = map.Drop(space); !dropped.ok()) return dropped;
   }

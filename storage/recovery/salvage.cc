@@ -32,7 +32,7 @@ absl::StatusOr<Catalogue> ReplayCatalogue(const SurvivingLog& log, Index last,
     }
     const std::string_view payload = entry->payload.bytes();
     if (entry->kind == EntryKind::kCommand)
-      catalogue->ApplyEntry(at, payload, ConfigurationInLog(*log.group, at), limits.nonce_window);
+      catalogue->ApplyEntry(at, payload, ConfigurationInLog(*log.group, at), limits);
     if (entry->kind == EntryKind::kClusterVersion) catalogue->RaiseVersion(payload);
     if (entry->kind == EntryKind::kRetireOrigin) catalogue->RetireOrigin(payload);
   }

@@ -100,7 +100,7 @@ absl::Status OriginMerge::MergeEntry(OriginId origin, const OriginEntry& entry) 
                               &conflicts, state_.meta.cleanup.stripped);
   if (!merged.ok()) return merged;
   if (!conflicts.records.empty()) {
-    absl::StatusOr<ConflictLog> log = ConflictLog::Open(state_.store.map, state_.space);
+    absl::StatusOr<ConflictLog> log = ConflictLog::Open(state_.store.map, state_.space, limits_);
     merged = log.ok() ? log->Add(conflicts, 0, changes).status() : log.status();
     if (!merged.ok()) return merged;
   }

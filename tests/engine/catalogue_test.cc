@@ -27,7 +27,7 @@ struct Log {
     index = Next(index);
     const Nonce nonce{NodeId(1), Incarnation(1), BootNumber(boot), SessionSeq(seq)};
     return catalogue.ApplyEntry(index, EncodeNonce(nonce, EncodeCatalogueCommand(command)), members,
-                                /*nonce_window=*/4);
+                                {.nonce_window = 4});
   }
   Configuration members = Members(3);
   Catalogue catalogue = Catalogue::Bootstrap(members);
@@ -94,14 +94,14 @@ TEST(Catalogue, RefusesBadNamesAndWhatThisReleaseHasNot) {
 
 TEST(Catalogue, HoldsSoManyAndNoMore) {
   Log log;
-  for (std::size_t i = 1; i < kMaxNamespaces; ++i) {
+  for (std::size_t i = 1; i < kDefaultKvLimits.max_namespaces; ++i) {
     ASSERT_EQ(log.Do(CreateNamespace{"n" + std::to_string(i)}).status, S::kCreated);
   }
   EXPECT_EQ(log.Do(CreateNamespace{"more"}), Reply(S::kLimit, 0));
   EXPECT_EQ(log.Do(CreateNamespace{"n5"}), Reply(S::kExists, 5));
   EXPECT_EQ(log.Do(DropNamespace{GroupId(5)}).status, S::kDropped);
   EXPECT_EQ(log.Do(CreateNamespace{"more"}),
-            Reply(S::kCreated, static_cast<std::uint32_t>(kMaxNamespaces)));
+            Reply(S::kCreated, static_cast<std::uint32_t>(kDefaultKvLimits.max_namespaces)));
 }
 
 TEST(Catalogue, MalformedCommandsChangeNothingAndAreAnsweredSo) {
@@ -154,7 +154,7 @@ TEST(Catalogue, AnEntryWithoutANonceIsMalformed) {
   const Digest before = log.catalogue.digest();
   for (const std::string& payload :
        {std::string(), std::string(24, '\0'), EncodeCatalogueCommand(CreateNamespace{"a"})}) {
-    EXPECT_EQ(log.catalogue.ApplyEntry(Index(9), payload, log.members, 4).reply,
+    EXPECT_EQ(log.catalogue.ApplyEntry(Index(9), payload, log.members, {.nonce_window = 4}).reply,
               Reply(S::kMalformed, 0));
   }
   EXPECT_EQ(log.catalogue.digest(), before);
@@ -327,7 +327,7 @@ TEST(CatalogueMembers, WhatMakesNoSenseChangesNothing) {
 
 TEST(CatalogueMembers, ThereIsALimit) {
   Log log;
-  for (std::uint32_t node = 4; node <= kMaxMembers; ++node)
+  for (std::uint32_t node = 4; node <= kDefaultKvLimits.max_members; ++node)
     EXPECT_EQ(log.Do(ChangeMembers{.add = NodeId(node), .place = {}, .remove = {}}).status,
               S::kMembersChanged);
   EXPECT_EQ(log.Do(ChangeMembers{.add = NodeId(99), .place = {}, .remove = {}}).status, S::kLimit);

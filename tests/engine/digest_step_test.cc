@@ -48,7 +48,7 @@ NodeSet Disagreeing(Fixture& f) { return f.replica().digests().Disagreeing(f.Gro
 TEST(DigestTallyOf, ASingleVoterDoesNotOutvoteALearner) {
   Configuration members = ConfigurationOf({NodeId(2)});
   members.learners = {NodeId(1)};
-  DigestTally tally(NodeId(1));
+  DigestTally tally(NodeId(1), Options().max_digest_samples);
   tally.Add(NodeId(1), kApplied, {kOwn, NodeId(1)});
   tally.Add(NodeId(2), kApplied, {kOther, NodeId(2)});
   EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kOpen);
@@ -150,8 +150,8 @@ TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
 
 TEST(DigestStep, ABatchEndsAtACheckpointWhoseDigestIsReported) {
   Fixture f = AtVersion2(Booted(3));
-  const Index checkpoint(kDigestCheckpointEvery);
-  const std::vector<Term> terms(kDigestCheckpointEvery, Term(1));
+  const Index checkpoint(Options().digest_checkpoint_every);
+  const std::vector<Term> terms(Options().digest_checkpoint_every, Term(1));
   const Effects appended =
       f.From(2, f.Append(Term(1), {kApplied, Term(1)}, terms, Next(checkpoint)));
   EXPECT_EQ(kApplied + Count(Fixture::All<Apply>(appended).at(0).entries.size()), checkpoint);
@@ -166,7 +166,7 @@ TEST(DigestStep, ABatchEndsAtACheckpointWhoseDigestIsReported) {
 }
 
 TEST(DigestTallyOf, LearnersDoNotOutvoteAndAJointConfigurationNeedsBothMajorities) {
-  DigestTally tally(NodeId(1));
+  DigestTally tally(NodeId(1), Options().max_digest_samples);
   tally.Add(NodeId(1), kApplied, {kOwn, NodeId(1)});
   for (const NodeId node : {NodeId(2), NodeId(4)}) tally.Add(node, kApplied, {kOther, node});
   Configuration members = ConfigurationOf({NodeId(1), NodeId(2), NodeId(3)});
@@ -179,8 +179,8 @@ TEST(DigestTallyOf, LearnersDoNotOutvoteAndAJointConfigurationNeedsBothMajoritie
 }
 
 TEST(DigestTallyOf, OnlyTheLatestSamplesAreKept) {
-  DigestTally tally(NodeId(1));
-  for (std::uint64_t index = 1; index <= DigestTally::kMaxSamples + 1; ++index)
+  DigestTally tally(NodeId(1), Options().max_digest_samples);
+  for (std::uint64_t index = 1; index <= Options().max_digest_samples + 1; ++index)
     tally.Add(NodeId(2), Index(index), {kOther, NodeId(2)});
   EXPECT_FALSE(tally.Find(NodeId(2), Index(1)).has_value());
   EXPECT_TRUE(tally.Find(NodeId(2), Index(2)).has_value());

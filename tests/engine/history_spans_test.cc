@@ -241,7 +241,7 @@ class CatchUpOverDeletedKeys : public HistorySpans,
 
   absl::Status CatchUp(const CountingMap& map, IndexCache& cache) {
     const auto all = [](std::string_view /*key*/) { return Interest::kRow; };
-    const StoredState stored{map, kTestSpace, bed_.machine.stored().meta};
+    const StoredState stored{map, kTestSpace, bed_.machine.stored().meta, kDefaultKvLimits};
     for (std::int64_t from = 2; from <= revision();) {
       const std::size_t rows_before = map.index_rows;
       const auto page = ReadChanges(stored, {from, revision(), {kPageRows, 1 << 20}, all}, cache);

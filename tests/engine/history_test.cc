@@ -146,8 +146,7 @@ TEST_F(History, AnAgeWithoutASerialAppliesToTheLeaseAsItIs) {
   Do(Write{"a", "1", 7});
   Do(Age{.lease = 7, .elapsed_ms = 4'000});
   const StoredState stored = bed_.machine.stored();
-  EXPECT_EQ(StagedTable(stored.map, stored.space).FindLease(7).value_or(Lease{}).elapsed_ms,
-            4'000U);
+  EXPECT_EQ(StagedTable(stored).FindLease(7).value_or(Lease{}).elapsed_ms, 4'000U);
   EXPECT_EQ(Do(Age{.lease = 7, .elapsed_ms = 5'000}).number, 1);
   EXPECT_EQ(StatusOf(InspectLease{7}), Status::kLeaseNotFound);
 }

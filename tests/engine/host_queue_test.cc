@@ -75,7 +75,7 @@ TEST_F(HostQueue, TrimmingKeepsTheNewestQueriesAndAllOtherWork) {
   queue.PushBack(CloseSnapshot{kOne});
   for (std::uint64_t number = 1; number <= 1000; ++number) {
     queue.PushBack(Numbered(number));
-    queue.TrimQueries(10);
+    queue.TrimQueries(10, Options().queries_between_trims);
   }
   EXPECT_FALSE(queue.AreOnlyQueriesReady());
   ASSERT_TRUE(std::holds_alternative<CloseSnapshot>(queue.Pop()));

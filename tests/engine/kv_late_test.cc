@@ -359,7 +359,7 @@ TEST(LateCursors, ABranchListsTheFallbackWritesOfAClosedEra) {
 
 TEST(LateCursors, ABranchListsTheEventualWritesOfTheLatestClosedEras) {
   Store store;
-  for (std::uint32_t i = 0; i <= LateState::kMaxEras; ++i) {
+  for (std::uint32_t i = 0; i <= kDefaultKvLimits.max_late_eras; ++i) {
     store.ToEventual();
     store.ToStrong({kAbsentee});
     store.Settle(2 * i + 1);
@@ -374,7 +374,7 @@ TEST(LateCursors, ABranchListsTheEventualWritesOfTheLatestClosedEras) {
 }
 
 TEST(LateCursors, StopOnceAPageHasDisplacedMuch) {
-  const std::string large(LateApplier::kMaxDisplacedBytes + 1, 'v');
+  const std::string large(kDefaultKvLimits.max_displaced_bytes + 1, 'v');
   Switched store(PutOf("large", large));
   store.Run(store.Page(1, 3, {EntryOf(30, DeleteOf("large")), EntryOf(31, PutOf("k", "next"))}));
   EXPECT_EQ(store.late().Find(1)->CursorOf(OriginId(3)).stamp, Stamp(30));
@@ -432,7 +432,8 @@ TEST(LateDebts, ExcludeAHistory) {
 TEST(LateMarkers, TheOlderSetGivesWayToTheFloor) {
   Switched store;
   const auto fill_with = [&store](const char* key) {
-    store.EditState([](LateState& late) { late.markers.rows.count = LateTable::kMaxMarkers - 1; });
+    store.EditState(
+        [](LateState& late) { late.markers.rows.count = kDefaultKvLimits.max_markers - 1; });
     store.Strong(Delete{key});
   };
   fill_with("k");
@@ -452,13 +453,13 @@ TEST(LateList, IsPagedAndClearedOnlyAsItWasRead) {
   ConflictReport lagging = store.machine.Conflicts({}).value();
   EXPECT_EQ(store.Run(ClearLateList{lagging.late_listed}), LateStatus::kDone);
   EXPECT_EQ(store.Summary(), "-");
-  lagging.Add(store.machine.Conflicts({}).value(), {});
+  lagging.Add(store.machine.Conflicts({}).value(), {}, kDefaultKvLimits);
   EXPECT_TRUE(lagging.records.empty());
 }
 
 TEST(LateList, WhenFullBlocksFallbackButNoDrain) {
   Switched store;
-  store.EditState([](LateState& late) { late.list.bytes = LateState::kMaxListBytes; });
+  store.EditState([](LateState& late) { late.list.bytes = kDefaultKvLimits.max_late_list_bytes; });
   store.Strong(Delete{"k"});
   store.Late({1, 30, 3}, PutOf("k", "v"));
   EXPECT_EQ(store.Allow(), LateStatus::kFull);

@@ -149,10 +149,10 @@ TEST(Stubs, AreNotMadeBehindAFenceAndEndWithTheEra) {
 TEST(RemovalPace, OutrunsTheWritesWithinALimit) {
   RemovalPace pace;
   pace.StartRun(500);
-  EXPECT_EQ(pace.NextRows(500, 10), 10U);
-  EXPECT_EQ(pace.NextRows(600, 10), 150U);
-  EXPECT_EQ(pace.NextRows(9000, 10), 320U);
-  EXPECT_EQ(pace.NextRows(9000, 10), 10U);
+  EXPECT_EQ(pace.NextRows(500, {.clock = {}, .collect_most = 10}), 10U);
+  EXPECT_EQ(pace.NextRows(600, {.clock = {}, .collect_most = 10}), 150U);
+  EXPECT_EQ(pace.NextRows(9000, {.clock = {}, .collect_most = 10}), 320U);
+  EXPECT_EQ(pace.NextRows(9000, {.clock = {}, .collect_most = 10}), 10U);
 }
 
 TEST(Conflicts, NoChainOfOverwritesHasOneInAnyOrder) {
@@ -219,7 +219,7 @@ TEST(Conflicts, TheLatestAreKeptAlsoInANewState) {
   Lose(member, 1, 10'007);
   const MapSpace next{kTestSpace.group, Next(kTestSpace.generation)};
   for (int copies = 0; copies < 2; ++copies)
-    ASSERT_TRUE(ConflictLog::Copy(member.map, kTestSpace, next).ok());
+    ASSERT_TRUE(ConflictLog::Copy(member.map, kTestSpace, next, kDefaultKvLimits).ok());
   member.Open(next);
   const ConflictReport first = member.Conflicts();
   EXPECT_EQ(first.members.at(0).kept, 10'000U);
@@ -250,7 +250,7 @@ TEST(Conflicts, PagesOfTwoMembersListEachOnce) {
   std::uint64_t ms = 0;
   for (std::optional<std::string> from = ""; from;) {
     ConflictReport page = other.Conflicts({*from});
-    page.Add(one.Conflicts({*from}), {});
+    page.Add(one.Conflicts({*from}), {}, kDefaultKvLimits);
     for (const Conflict& record : page.records) ASSERT_EQ(record.loser.version, VersionAt(1, ++ms));
     from = page.next;
   }

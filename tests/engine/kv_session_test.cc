@@ -141,12 +141,12 @@ TEST(KvSessionOpening, WhatComesFromBehindTheWindowOrFromAFormerLifeIsRefused) {
 
 TEST(KvSessionOpening, TheNodeThatWasSilentLongestIsForgottenBeyondTheLimit) {
   Bed bed;
-  const auto most = static_cast<std::uint32_t>(NonceTable::kMaxNodes);
+  const auto most = static_cast<std::uint32_t>(kDefaultKvLimits.max_nonce_nodes);
   for (std::uint32_t node = 1; node <= most; ++node) bed.ApplyOne(OpenEntry(node, 1, 1));
   bed.ApplyOne(OpenEntry(1, 1, 2));
   bed.ApplyAll({OpenEntry(most + 1, 1, 1), OpenEntry(1, 1, 3)});
   EXPECT_EQ(bed.map.Raw(kTestSpace, Table::kSession).size(),
-            bed.machine.session_count() + NonceTable::kMaxNodes);
+            bed.machine.session_count() + kDefaultKvLimits.max_nonce_nodes);
   EXPECT_EQ(bed.ApplyOne(OpenEntry(1, 1, 1)).took_effect, Index(1));
   const ApplyResult forgotten = bed.ApplyOne(OpenEntry(2, 1, 1));
   EXPECT_EQ(forgotten.took_effect, forgotten.index);

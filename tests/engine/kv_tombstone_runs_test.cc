@@ -87,7 +87,7 @@ TEST(TombstoneRunsTest, RandomWritesAndRangesAgreeWithASet) {
     const auto random_key = [&dice] {
       std::string key = Job(dice() % 200);
       if (dice() % 4 == 0)
-        absl::StrAppend(&key, std::string(TombstoneRuns::kMaxKeyBytes, 'x'), dice() % 2);
+        absl::StrAppend(&key, std::string(kDefaultKvLimits.max_run_key_bytes, 'x'), dice() % 2);
       return key;
     };
     Queue queue(seed * seed);
@@ -111,8 +111,8 @@ TEST(TombstoneRunsTest, RandomWritesAndRangesAgreeWithASet) {
 }
 
 TEST(TombstoneRunsTest, TheLeastRecentlyUsedRunIsDropped) {
-  TombstoneRuns runs;
-  for (std::size_t i = 0; i <= TombstoneRuns::kMaxRuns; ++i) {
+  TombstoneRuns runs(kDefaultKvLimits);
+  for (std::size_t i = 0; i <= kDefaultKvLimits.max_tombstone_runs; ++i) {
     runs.Add(Job(2 * i), Job(2 * i + 1));
     runs.Add(Job(0), Job(1));
   }

@@ -1,5 +1,7 @@
 #include "engine/eventual/lag_tracker.h"
 
+#include "engine/eventual/options.h"
+
 #include <gtest/gtest.h>
 
 #include <vector>
@@ -24,7 +26,7 @@ TEST(Timeline, StaysSmallAndDatesEachEntryWithinASixteenthOfItsAge) {
   std::vector<std::uint64_t> times = {1};
   for (std::uint64_t seq = 1; seq <= 20'000; ++seq) {
     times.push_back(times.back() + (seq % 7'001 == 0 ? 86'400'000 : 1 + seq % 50));
-    timeline.Add(OriginSeq(seq), AtMs(times.back()));
+    timeline.Add(OriginSeq(seq), AtMs(times.back()), EraOptions().spans_between_coarsenings);
   }
   EXPECT_LT(timeline.size(), 300u);
   for (std::uint64_t seq = 1; seq < times.size(); ++seq) {
@@ -41,7 +43,8 @@ class RestartedTracker : public testing::Test {
   std::optional<OriginSeq> Held() const { return lag.Held(kAbsent, {kOrigin, OriginSeq()}); }
   std::optional<Stamp> Oldest() const { return lag.OldestMissing(kAbsent, kOrigin, Held()); }
   void Append(std::uint64_t seq, std::uint64_t ms) {
-    lag.OnAppended(kOrigin, OriginSeq(seq), std::vector{OriginEntry{AtMs(ms), {}}});
+    lag.OnAppended(kOrigin, OriginSeq(seq), std::vector{OriginEntry{AtMs(ms), {}}},
+                   EraOptions().spans_between_coarsenings);
   }
 
   LagTracker lag;

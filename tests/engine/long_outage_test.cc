@@ -70,8 +70,8 @@ TEST(Headroom, IgnoresSmallChangesAndKeepsAQuarterOfTheReserve) {
 TEST(LinkDelay, IsHalfOfTheShortestRoundTripOfOneSession) {
   constexpr LinkSession kSession{1};
   constexpr Duration kOffset = Seconds(500);  // of B's monotonic clock
-  LinkDelays a;
-  LinkDelays b;
+  LinkDelays a(Options().max_round_trip_samples);
+  LinkDelays b(Options().max_round_trip_samples);
   MonoTime now{};
   for (const int back_ms : {300, 50, 90}) {
     EXPECT_EQ(a.DelayFrom(kB), std::nullopt);

@@ -76,6 +76,15 @@ TEST(Validate, EveryLimitThatMustNotBeZeroIsNamed) {
   EXPECT_EQ(Refused([](Options& o) { o.kv.nonce_window = 0; }), "kv.nonce_window");
 }
 
+TEST(Validate, ALimitOfTheTableLiesBetweenItsMinimumAndItsDefault) {
+  EXPECT_EQ(Refused([](Options& o) { o.max_sync_samples = 2; }), "max_sync_samples");
+  EXPECT_EQ(Refused([](Options& o) { o.era.max_removal_factor = 0; }), "max_removal_factor");
+  EXPECT_EQ(Refused([](Options& o) { ++o.kv.max_members; }), "max_members");
+  Options smallest;
+  smallest.max_sync_samples = 3;
+  EXPECT_TRUE(Validate(smallest).ok());
+}
+
 TEST(Validate, TheSettingsOfEventualNamespacesToo) {
   EXPECT_EQ(Refused([](Options& o) { o.era.clock.counter_bits = 0; }), "era.clock.counter_bits");
   EXPECT_EQ(Refused([](Options& o) { o.era.clock.counter_bits = 17; }), "era.clock.counter_bits");

@@ -274,8 +274,8 @@ TEST(EntryRecovery, RestoresEachKindOfEntryByteForByte) {
     for (const GapAnchor& anchor :
          {GapAnchor{end}, GapAnchor{PlaceAfter(end, first[2]), first[2]}}) {
       EntryRecovery recovery(0, OriginId(1), {before}, anchor);
-      EXPECT_FALSE(recovery.AddPage(page.bytes()));
-      EXPECT_EQ(recovery.Recover(), lost) << before.seq.value();
+      EXPECT_FALSE(recovery.AddPage(page.bytes(), {}));
+      EXPECT_EQ(recovery.Recover({}), lost) << before.seq.value();
     }
   }
 }

@@ -59,7 +59,7 @@ std::vector<std::string> Examples() {
   const Nonce nonce{NodeId(2), Incarnation(1), BootNumber(3), SessionSeq(4)};
   const CatalogueCommand create = CreateNamespace{"orders", Mode::kStrong};
   catalogue.ApplyEntry(Index(5), EncodeNonce(nonce, EncodeCatalogueCommand(create)),
-                       ConfigurationOf({NodeId(1), NodeId(2), NodeId(3)}), 64);
+                       ConfigurationOf({NodeId(1), NodeId(2), NodeId(3)}), kDefaultKvLimits);
   examples.push_back(catalogue.Encode());
   Encode(ConfigurationOf({NodeId(1), NodeId(2), NodeId(3)}), examples.emplace_back());
   return examples;

@@ -13,7 +13,7 @@ namespace {
 
 using S = CatalogueStatus;
 
-constexpr std::size_t kWindow = 2;
+constexpr KvLimits kLimits{.nonce_window = 2};
 
 std::string Bytes(const CatalogueCommand& command) { return EncodeCatalogueCommand(command); }
 
@@ -36,7 +36,7 @@ class NamespaceModel : public ::testing::Test {
     return *Do(Asked(1, 1, ++seq_, command)).reply;
   }
 
-  CatalogueModel model_{kWindow};
+  CatalogueModel model_{kLimits};
   std::uint64_t seq_ = 0;
 };
 
@@ -101,7 +101,7 @@ TEST_F(NamespaceModel, SaysWhatTheEnginesCatalogueSays) {
                               1 + i / 20 + below(4), command);
     const CatalogueEffect& effect = Do(entry);
     const Catalogue::Applied applied =
-        catalogue.ApplyEntry(Index(i), entry.payload.bytes(), Configuration{}, kWindow);
+        catalogue.ApplyEntry(Index(i), entry.payload.bytes(), Configuration{}, kLimits);
     ASSERT_EQ(effect.reply, applied.reply) << i;
     ASSERT_EQ(effect.kind == CatalogueEffect::Kind::kRetried ? effect.took_effect : Index(i),
               applied.took_effect)
@@ -123,7 +123,7 @@ class NamespaceCheck : public ::testing::Test {
   // Node 1 writes and applies it.
   Index Do(const Entry& entry) {
     const Index at = Write(entry);
-    catalogue_.ApplyEntry(at, entry.payload.bytes(), Configuration{}, kWindow);
+    catalogue_.ApplyEntry(at, entry.payload.bytes(), Configuration{}, kLimits);
     See(1, at, catalogue_);
     return at;
   }
@@ -140,7 +140,7 @@ class NamespaceCheck : public ::testing::Test {
   }
 
   Verdicts verdicts_;
-  CatalogueCheck check_{kWindow, verdicts_};
+  CatalogueCheck check_{kLimits, verdicts_};
   Catalogue catalogue_ = Catalogue::Bootstrap(Configuration{});
   Index last_;
 };

@@ -220,7 +220,7 @@ TEST(Administrator, GivesNoOrdersToASingleNode) {
 
 TEST(MembersAccount, OfAGroupThatNobodyKnowsNamesEverybody) {
   Verdicts verdicts;
-  const CatalogueCheck catalogue(8, verdicts);
+  const CatalogueCheck catalogue({.nonce_window = 8}, verdicts);
   const Members members(3, {NodeId(1), NodeId(2), NodeId(3)}, catalogue);
   EXPECT_EQ(members.VoterSets(GroupId(7)),
             (std::vector<NodeSet>{{NodeId(1), NodeId(2), NodeId(3)}}));

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
+#include "engine/options.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
 #include "storage/state/cache_loader.h"
@@ -400,7 +401,7 @@ TEST_F(ColdCache, AScanThatPassesManyDeletedRowsNeedsFewLoads) {
     RunLoads();
   }
   EXPECT_GT(loads, 1);
-  EXPECT_LT(loads, RowLoader::kMaxTries);
+  EXPECT_LT(loads, static_cast<int>(Options().max_load_tries));
 }
 
 // As a range does that asks for one key, and meets a page of tombstones.
@@ -415,7 +416,7 @@ TEST_F(ColdCache, AWalkOverAThousandRowsLoadsLittleMore) {
     }
   };
   for (int loads = 1; !loader_.TryWithoutDisk(walk); ++loads) {
-    ASSERT_LT(loads, RowLoader::kMaxTries);
+    ASSERT_LT(loads, static_cast<int>(Options().max_load_tries));
     loader_.LoadMissing();
     RunLoads();
   }

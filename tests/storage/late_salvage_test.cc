@@ -13,7 +13,7 @@ TEST(LateSalvage, KeepsTheReadableRecordsAndRaisesTheFloor) {
   constexpr Version kDeleted{2, 7, 0};
   OverlaidStore store = OverlaidStore::Open(nullptr, {1, NodeId(1), Incarnation(1)}).value();
   KvMeta meta;
-  LateTable table(store.map, kSpace, meta.late);
+  LateTable table(store.map, kSpace, meta.late, kDefaultKvLimits);
   table.AddMarker("k", {.version = kDeleted, .flags = kRowTombstone, .value = {}});
   for (const char* const key : {"kept", "lost"})
     table.List({key, {{1, 5, 3}}, {}, "v", LateReason::kBelowFloor});

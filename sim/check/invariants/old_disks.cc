@@ -35,12 +35,11 @@ void OldDiskCheck::OnBoot(NodeId node) {
 }
 
 void OldDiskCheck::OnDurable(const GhostNode& node, PersistSeq upto) {
-  constexpr std::size_t kAccountedBoots = 64;
   if (upto == PersistSeq()) return;
   State& state = nodes_[node.id.value()];
   std::map<BootNumber, PersistSeq>& writes = state.disk.writes;
   writes[node.boot] = upto;
-  if (writes.size() > kAccountedBoots) writes.erase(writes.begin());
+  if (writes.size() > node.options.max_past_boots) writes.erase(writes.begin());
   if (!state.notice || upto < *state.notice) return;
   ReachMark("old_disk.noticed");
   SOMETIMES(state.boots_since_restore > 1, "old_disk.noticed_after_restart");
