@@ -35,7 +35,7 @@ std::string SummarizeAimedPairs(const Counters& pairs) {
     reached_steps += faults.reached.empty() ? 0 : 1;
   }
   return Cat(Grouped(reached_pairs), " of ", Counted(pairs.size(), "pair"),
-             " of step and fault reached, at ", reached_steps, " of ",
+             " of step and fault or command reached, at ", reached_steps, " of ",
              Counted(steps.size(), "step"));
 }
 

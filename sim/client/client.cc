@@ -167,6 +167,11 @@ void Client::Burst(NodeId node, std::size_t name_space) {
 
 void Client::Issue(const ScriptedOperation& step, std::optional<Mode> mode) {
   if (operation_) return;
+  if (IsOfConnection(step)) {
+    std::vector<ClientRequestItem> pipeline;
+    AddToPipeline(step, pipeline);
+    return Send(socket_, std::move(pipeline));
+  }
   Begin(step, mode);
   Attempt();
 }

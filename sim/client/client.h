@@ -63,6 +63,8 @@ class Client {
   void Burst(NodeId node, std::size_t name_space);
   // An operation of the schedule, which is sent once. `mode`: of a switch.
   void Issue(const ScriptedOperation& step, std::optional<Mode> mode);
+  // On a connection of its own, whose result is ignored.
+  void SendAndForget(NodeId node, ClientRequestItem item);
 
   // These return false if the event was overtaken.
   bool OnTurn(const Event& event);
@@ -101,8 +103,6 @@ class Client {
   // ---- connections
   std::shared_ptr<Socket> NewSocket(NodeId node);
   void Send(const std::shared_ptr<Socket>& socket, std::vector<ClientRequestItem> items);
-  // On a connection of its own, whose result is ignored.
-  void SendAndForget(NodeId node, ClientRequestItem item);
   void Disconnect();
   void MaybeAddSharedToken(GroupId group, DataRequest& data);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "engine/service/host_view.h"
+#include "sim/history/reference_model.h"
 #include "sim/machine/adapter.h"
 
 namespace quorate::sim {
@@ -10,6 +12,24 @@ namespace {
 
 std::size_t BurstClients(const RunConfig& config) {
   return HasBursts(config) ? static_cast<std::size_t>(config.workload.burst.clients) : 0;
+}
+
+ConnectionRequest HistoryRequest(const history::Step& step) {
+  ConnectionRequest request{.txn = EncodedTxn({HistoryOpOf(step)})};
+  request.required_mode = Mode::kStrong;
+  return request;
+}
+
+// As CLUSTER.RESETCLOCK without FORCE. nullopt: the node would refuse it.
+std::optional<SetCalendar> PlanCalendar(const Machine& machine) {
+  if (!machine.serving() || machine.paused()) return std::nullopt;
+  const Now now = machine.now();
+  const std::unique_ptr<const quorate::NodeView> view = ViewOf(*machine.host(), now);
+  const std::optional<ClockReset> reset = view->PlanClockReset();
+  if (!reset || reset->is_skewed) return std::nullopt;
+  const std::uint64_t now_ms = view->clock().now_ms;
+  const auto lead_ms = static_cast<std::int64_t>(reset->calendar.floor_ms - now_ms);
+  return SetCalendar{reset->calendar.offset_ms - lead_ms, now_ms};
 }
 
 }  // namespace
@@ -94,7 +114,9 @@ bool Clients::OnEvent(const Event& event) {
 
 void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node) {
   const std::optional<std::size_t> name_space = context_.directory.Find(action.name_space);
-  if (!name_space || !GroupOf(*name_space)) return;
+  if (!name_space || (!GroupOf(*name_space) && action.op != ScheduledOp::kCreateNamespace)) return;
+  const GroupId group = GroupOf(*name_space).value_or(kSystemGroup);
+  Client& client = clients_[static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth];
   ScriptedOperation step;
   step.node = node;
   step.name_space = *name_space;
@@ -130,10 +152,43 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
       step.what = ScriptedLateOrder{ScriptedLateOrder::Kind::kClear};
       break;
     case ScheduledOp::kReplaceMember:
+    case ScheduledOp::kAddMember:
+    case ScheduledOp::kRemoveMember:
       step.what = ScriptedMembers{action.members};
       break;
+    case ScheduledOp::kCreateNamespace:
+      step.what = ScriptedCreation{};
+      break;
+    case ScheduledOp::kSetQuota:
+      step.what = ScriptedQuota{action.quota};
+      break;
+    case ScheduledOp::kFlushNamespace:
+      step.what = ConnectionRequest{.txn = EncodedTxn({DeleteRangeOp{}})};
+      break;
+    case ScheduledOp::kSetHistory:
+      step.what = HistoryRequest(history::Configure{.max_revisions = action.revisions});
+      break;
+    case ScheduledOp::kCompactHistory: {
+      const ReferenceModel* const model = shared_.serial.model(group);
+      const std::int64_t last = model == nullptr ? 0 : model->history().now().revision;
+      step.what =
+          HistoryRequest(history::Compact{std::max<std::int64_t>(last - action.revisions, 1)});
+      break;
+    }
+    case ScheduledOp::kHandOver:
+      return client.SendAndForget(node, {group, TransferLeadership{kEveryGroup, NodeId()}});
+    case ScheduledOp::kInspectNamespace:
+      return client.SendAndForget(node, {group, service::InspectNamespace{group}});
+    case ScheduledOp::kListConflicts:
+      return client.SendAndForget(
+          node,
+          {group, service::ListConflicts{group, {"", action.is_latest, action.is_late_only}}});
+    case ScheduledOp::kResetClock:
+      if (const auto calendar = PlanCalendar(*context_.machines[shared_.EndpointOf(node)]))
+        client.SendAndForget(node, {kSystemGroup, service::ChangeCatalogue{*calendar}});
+      return;
   }
-  clients_[static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth].Issue(step, mode);
+  client.Issue(step, mode);
 }
 
 void Clients::Burst(NodeId node, std::size_t name_space) {

@@ -1,7 +1,7 @@
 // sim/client/clients.h — the clients of a run, through its phases.
 //
 // Model: clients are numbered in this order: those of `workload.clients`; the administrator, which creates the namespaces;
-//   one for each operation of the schedule; those that act only in bursts (bursts.h); those of `workload.connections`.
+//   one for each operation of the schedule and each aimed command; those that act only in bursts (bursts.h); those of `workload.connections`.
 //   In a resolved scenario the script says what each does.
 // Units: virtual nanoseconds.
 #pragma once

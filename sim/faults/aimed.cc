@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/faults/aimed_action.h"
+#include "sim/scenario/aim_commands.h"
 #include "sim/scenario/protocol_steps.h"
 #include "sim/scenario/schedule_table.h"
 #include "sim/scenario/text.h"
@@ -33,6 +34,7 @@ struct AimedFaults::Fault {
   ActionTarget target;
   std::uint64_t seed;
   bool is_for_good = false;
+  const OperatorCommand* command = nullptr;  // if it is no fault; it is sent to the target's peer
   std::optional<Action> injected = {};
 };
 
@@ -179,6 +181,7 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver,
                                         leader, plan.subject, plan.subject, any_node()};
   const std::int64_t timeout_ns = shared_.config.cluster.options.election_timeout_max.ns;
   std::int64_t at_ns = shared_.now();
+  const std::size_t first_fault = faults_.size();
   for (const std::string& name : plan.faults) {
     const bool is_first = at_ns == shared_.now();
     const bool holds = plan.length == AimedStep::Length::kMaximum;
@@ -202,10 +205,25 @@ void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver,
     }
   }
   trigger.last_fault_ns = at_ns;
-  // Unlike a fault, a transfer changes the leader before the step is over.
-  if (!dice.OneIn(6)) return;
-  const std::int64_t transfer_ns = shared_.now() + timeout_ns / dice.LogBetween(2, 1'000) + 50;
-  Schedule(transfer_ns, {plan, TransferAction::kTraits.name, {any_node(), {}, nodes, 0}, 0});
+  // The commands concern one member, often the one that the first fault hits.
+  const bool follows_fault = faults_.size() > first_fault && dice.OneIn(2);
+  const NodeId member = follows_fault ? faults_[first_fault].target.node : dice.Pick(involved);
+  const std::uint64_t seed = dice.Bits();
+  at_ns = shared_.now();
+  if (plan.length == AimedStep::Length::kMaximum && dice.OneIn(2))
+    at_ns += dice.Between(0, plan.max_duration_ns);
+  for (const std::string& name : plan.commands) {
+    const bool is_first = &name == &plan.commands.front();
+    at_ns += 50 + (is_first ? timeout_ns / dice.LogBetween(2, 1'000)
+                            : 2 * timeout_ns / dice.LogBetween(1, 100));
+    const NodeId asked = dice.OneIn(2) ? leader : dice.OneIn(2) ? dice.Pick(involved) : any_node();
+    Schedule(at_ns, {plan,
+                     name,
+                     {member, asked, nodes, 0},
+                     Mix(seed, faults_.size()),
+                     false,
+                     &FindOperatorCommand(name)});
+  }
 }
 
 void AimedFaults::Schedule(std::int64_t at_ns, const Fault& fault) {
@@ -243,6 +261,10 @@ DataLoss::Hit AimedFaults::HitOf(const DamageAction& damage) const {
 
 bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   if (IsOverBudget(action)) return shared_.config.aim.is_over_budget;
+  if (const auto* const request = std::get_if<OperationAction>(&action)) {
+    // Eventual logs cannot be repaired once the only member with the adopted branch is lost (ADR 20).
+    return !request->members.lost || !shared_.has_restored_origins;
+  }
   const Endpoint endpoint = shared_.EndpointOf(node);
   DataLoss::Hit hit{node};
   if (const auto* damage = std::get_if<DamageAction>(&action)) {
@@ -253,6 +275,11 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
     // A restored node has lost data too.
     if (shared_.has_restored_origins || shared_.budget.CountOf(Hurt::kRecovering) > 0) return false;
+    const auto will_destroy = [this](const ScheduleEntry& entry) {
+      const AtTime* const at = std::get_if<AtTime>(&entry.when);
+      return at != nullptr && at->at_ns > shared_.now() && DestroysData(entry.action);
+    };
+    if (std::ranges::any_of(shared_.config.schedule, will_destroy)) return false;
     hit.fails_reads = true;
   } else {
     return true;
@@ -268,10 +295,10 @@ void AimedFaults::Inject(FaultId id) {
   const std::size_t index = id - kFirstAimedFault - damage.size();
   // A copy, because an action may cause another step, which adds faults.
   const Fault fault = faults_[index];
-  if (fault.name == TransferAction::kTraits.name) {
-    Apply(id,
-          TransferAction{shared_.config.namespaces[fault.plan.name_space].name, fault.target.node},
-          0);
+  if (fault.command != nullptr) {
+    const Action action = DrawCommand(fault);
+    if (IsWithinBudget(action, fault.target.node) && Apply(id, action, 0))
+      faults_[index].injected = action;
     return;
   }
   AimDice dice(fault.seed);
@@ -286,6 +313,19 @@ void AimedFaults::Inject(FaultId id) {
       faults_[index].injected = action;
     return;
   }
+}
+
+Action AimedFaults::DrawCommand(const Fault& fault) const {
+  const RunConfig& config = shared_.config;
+  std::size_t name_space = fault.plan.name_space;
+  if (fault.command->needs == CommandNeeds::kOtherNamespace && name_space == 0) name_space = 1;
+  const auto voters = std::max<std::int64_t>(config.cluster.nodes - config.cluster.spares, 1);
+  CommandTarget target{config.namespaces[name_space].name, fault.target.peer, fault.target.node,
+                       NodeId(static_cast<std::uint32_t>(voters + 1))};
+  if (fault.command->needs == CommandNeeds::kSpare && target.member == target.spare)
+    target.member = fault.plan.subject;
+  AimDice dice(fault.seed);
+  return fault.command->draw(target, dice);
 }
 
 void AimedFaults::InjectDamage(FaultId id, const PlannedDamage& planned) {
@@ -314,6 +354,7 @@ Counters AimedFaults::Pairs() const {
     };
     if (std::ranges::none_of(aim.plan, is_related)) continue;
     for (const std::string& fault : aim.faults) pairs[Cat(step, " ", fault)] = 0;
+    for (const std::string& command : aim.commands) pairs[Cat(step, " ", command)] = 0;
   }
   for (const Fault& fault : faults_) {
     if (fault.injected && fault.plan.timing != AimedStep::Timing::kAtNewMark)

@@ -1,4 +1,4 @@
-// sim/faults/aimed.h — waits for the steps of an aimed run's plan, and injects their faults.
+// sim/faults/aimed.h — waits for the steps of an aimed run's plan, and injects their faults and commands.
 //
 // Model: a fault hits the node that took the step, the receiver of its message, the leader or the protocol's subject, and
 //   sometimes another node or all. It is injected and recorded as a schedule entry, so a resolved scenario needs no `aim`.
@@ -22,7 +22,8 @@ class AimedFaults {
   void AfterEvent(const Event& event);
   // For an event of kind kFault, whose slot is `id`.
   void Inject(FaultId id);
-  // By "STEP FAULT", how often that fault had an effect at that step. The other pairs of the run's protocols have 0.
+  // By "STEP FAULT", how often that fault had an effect at that step, or that command was sent. The other
+  // pairs of the run's protocols have 0.
   Counters Pairs() const;
 
  private:
@@ -35,6 +36,7 @@ class AimedFaults {
   void LookAtMarks(Trigger& trigger, NodeId node);
   void LookAtStates(Trigger& trigger, const Event& event);
   void AimDamage(DamageAction& damage) const;
+  Action DrawCommand(const Fault& fault) const;
   void InjectDamage(FaultId id, const PlannedDamage& planned);
   bool Apply(FaultId id, const Action& action, std::int64_t for_ns);
   DataLoss::Hit HitOf(const DamageAction& damage) const;

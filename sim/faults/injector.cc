@@ -173,13 +173,15 @@ class Injector::Handlers {
   }
   bool Begin(const OperationAction& action) {
     const RunConfig& config = shared_.config;
+    // Each operation has its own client. Aimed ones follow the schedule's, as in the resolved scenario.
+    const std::size_t index = fault_.id - kFirstScheduledFault;
+    std::size_t client = index < config.schedule.size() ? 0 : injector_.aimed_operations_++;
+    for (std::size_t entry = 0; entry < std::min(index, config.schedule.size()); ++entry)
+      client += std::holds_alternative<OperationAction>(config.schedule[entry].action) ? 1 : 0;
     // A change that is still unknown when the cluster is healed could take the core's majority away.
-    if (action.op == ScheduledOp::kReplaceMember &&
+    if (action.changes_members() &&
         shared_.now() + config.workload.timeout_ns >= config.time.horizon_ns)
       return false;
-    std::size_t client = 0;  // each operation of the schedule has its own
-    for (std::size_t entry = 0; entry + kFirstScheduledFault < fault_.id; ++entry)
-      client += std::holds_alternative<OperationAction>(config.schedule[entry].action) ? 1 : 0;
     clients_.Issue(client, action, node_);
     return true;
   }

@@ -74,6 +74,7 @@ class Injector {
   Clients& clients_;
   std::map<FaultId, ActiveFault> active_;
   std::size_t disrupting_ = 0;
+  std::size_t aimed_operations_ = 0;
   std::int64_t calm_since_ = 0;
   bool is_frozen_ = false;
 };

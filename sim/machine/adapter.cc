@@ -267,8 +267,9 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
   ContinueRound(now);
   const std::vector<service::ConnectionId> ready = Advance(now);
   if (resp_) resp_->Iterate(now, ready, service_.watches().TakeReady());
-  if (locks_) locks_->Iterate(ready, service_.watches().TakeReady());
-  streams_.Iterate(now.mono);
+  const std::vector<service::StreamId> streams = service_.watches().TakeReady();
+  if (locks_) locks_->Iterate(ready, streams);
+  streams_.Iterate(now.mono, streams);
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = (next++)->second;
     TakeResults(link, now);
@@ -411,7 +412,9 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
   } else if (!data.recorded) {
     if (shared_.trace.textual())
       shared_.trace.Say(ClientName(socket.reader->client) + " submits to " + Render(submitted));
-    RecordWrite(socket, group, submitted.request);
+    // ConnectionCheck checks a pipeline.
+    RecordUnknownWrite(shared_, kFirstConnectionInHistory + socket.reader->client, group,
+                       submitted.request.txn);
   } else if (submitted.is_below_version4) {
     shared_.serial.OnUntraceable(shared_.recorder.at(*data.recorded), submitted.request.txn);
   }
@@ -419,21 +422,6 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
   link.pending.push_back({Pending::Kind::kData, submitted.request.kind});
   shared_.WatchConnections(
       [&](ConnectionCheck& check) { check.OnSubmitted(socket.id, std::move(submitted)); });
-}
-
-// ConnectionCheck checks a pipeline. The checks of the history only have to know that its writes may take effect.
-void Adapter::RecordWrite(const Socket& socket, GroupId group, const ConnectionRequest& request) {
-  if (!ShapeOf(DecodedTxn(request.txn)).writes) return;
-  Invocation invocation;
-  invocation.event = shared_.events;
-  invocation.ns = shared_.now();
-  invocation.client = kFirstConnectionInHistory + socket.reader->client;
-  invocation.group = group;
-  invocation.call = KeyTxn::Encoded(BatchOfOne(request.txn));
-  Completion unknown;
-  unknown.event = shared_.events;
-  unknown.ns = shared_.now();
-  shared_.recorder.Complete(shared_.recorder.Invoke(std::move(invocation)), std::move(unknown));
 }
 
 void Adapter::CheckProgress() {

@@ -105,7 +105,6 @@ class Adapter {
   void NoteResult(const Link& link, ConnectionRequest::Kind form, const service::Result& result);
   void Submit(Link& link, ClientRequestItem item, Now now);
   void SubmitData(Link& link, GroupId group, DataRequest data, Now now);
-  void RecordWrite(const Socket& socket, GroupId group, const ConnectionRequest& request);
   void CheckProgress();
 
   Shared& shared_;

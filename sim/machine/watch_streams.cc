@@ -120,8 +120,7 @@ std::optional<std::int64_t> WatchStreams::NextRead() const {
   return next;
 }
 
-void WatchStreams::Iterate(MonoTime now) {
-  const std::vector<service::StreamId> ready = hub_.TakeReady();
+void WatchStreams::Iterate(MonoTime now, const std::vector<service::StreamId>& ready) {
   for (auto at = streams_.begin(); at != streams_.end();) {
     Stream& stream = at->second;
     stream.may_have_message |= std::ranges::count(ready, stream.id) > 0;

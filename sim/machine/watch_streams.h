@@ -39,7 +39,7 @@ class WatchStreams {
   // When a client takes its next message.
   std::optional<std::int64_t> NextRead() const;
   // After the service has advanced.
-  void Iterate(MonoTime now);
+  void Iterate(MonoTime now, const std::vector<service::StreamId>& ready);
 
  private:
   struct Stream {

@@ -59,7 +59,7 @@ class LockClients {
   Shared& shared_;
   LockCheck check_;
   std::vector<Client> clients_;
-  std::int64_t last_lease_ = 0;
+  std::int64_t last_lease_ = 1'000;  // other clients choose small IDs
 };
 
 }  // namespace quorate::sim

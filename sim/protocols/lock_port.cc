@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "sim/protocols/etcd_transport.h"
 #include "sim/protocols/lock_clients.h"
+#include "sim/protocols/protocol_client.h"
 #include "sim/shared/shared.h"
 
 namespace quorate::sim {
@@ -15,11 +16,58 @@ namespace {
 
 constexpr Duration kLockPollInterval = Milliseconds(20);
 
+// Tells the checkers of each write that the etcd API makes for a lock client. Its outcome stays unknown to them.
+class RecordingService final : public service::ServiceApi {
+ public:
+  using Id = service::ConnectionId;
+
+  RecordingService(Shared& shared, service::ServiceApi& service)
+      : shared_(shared), service_(service) {}
+
+  void Submit(Id id, service::Request&& request) override {
+    if (const auto* const execute = std::get_if<service::Execute>(&request))
+      Record(EncodeTxn(*execute->txn));
+    service_.Submit(id, std::move(request));
+  }
+
+  Id Open() override { return service_.Open(); }
+  void Close(Id id) override { service_.Close(id); }
+  const service::ConnectionView& connection(Id id) const override {
+    return service_.connection(id);
+  }
+  std::optional<Standing> Select(Id id, const service::Scope& scope) override {
+    return service_.Select(id, scope);
+  }
+  void SetScope(Id id, const service::Scope& scope) override { service_.SetScope(id, scope); }
+  void SetStaleReads(Id id, bool reads_stale) override { service_.SetStaleReads(id, reads_stale); }
+  void JoinRestore(Id id, RestoreId restore) override { service_.JoinRestore(id, restore); }
+  void LimitWaits(Id id, Duration limit, MonoTime now) override {
+    service_.LimitWaits(id, limit, now);
+  }
+  std::optional<service::Result> TakeResult(Id id) override { return service_.TakeResult(id); }
+  service::WatchApi& watches() override { return service_.watches(); }
+
+ private:
+  void Record(const std::string& txn) {
+    constexpr std::uint32_t kClient = 4'999;  // in the history
+    constexpr std::uint32_t kSocket = 0;      // that of no client
+    RecordUnknownWrite(shared_, kClient, kDefaultNamespace, txn);
+    shared_.WatchConnections([&](ConnectionCheck& check) {
+      check.OnSubmitted(kSocket, {.request = {.txn = txn}, .node = {}, .group = kDefaultNamespace});
+      check.OnClosed(kSocket);
+    });
+  }
+
+  Shared& shared_;
+  service::ServiceApi& service_;
+};
+
 class SimulatedLockPort final : public LockPort {
  public:
   SimulatedLockPort(const ProtocolNode& node, service::ServiceApi& service, Wire& wire)
       : shared_(node.shared),
-        context_{settings_, members_, node.now, service, *node.view},
+        service_(node.shared, service),
+        context_{settings_, members_, node.now, service_, *node.view},
         server_(EtcdServer::Make(context_, wire)) {
     settings_.node = node.view->self();
     settings_.engine = node.options;
@@ -84,6 +132,7 @@ class SimulatedLockPort final : public LockPort {
   }
 
   Shared& shared_;
+  RecordingService service_;
   ProtocolSettings settings_;
   std::map<NodeId, quorate::Endpoint> members_;
   NodeContext context_;

@@ -15,6 +15,21 @@ bool UsesEtcd(const RunConfig& config, std::uint32_t client) {
                  Prf(config.cluster.options.seed, NameKey("client.etcd"), client, 0));
 }
 
+void RecordUnknownWrite(Shared& shared, std::uint64_t client, GroupId group,
+                        const std::string& txn) {
+  if (!ShapeOf(DecodedTxn(txn)).writes) return;
+  Invocation invocation;
+  invocation.event = shared.events;
+  invocation.ns = shared.now();
+  invocation.client = client;
+  invocation.group = group;
+  invocation.call = KeyTxn::Encoded(BatchOfOne(txn));
+  Completion unknown;
+  unknown.event = shared.events;
+  unknown.ns = shared.now();
+  shared.recorder.Complete(shared.recorder.Invoke(std::move(invocation)), std::move(unknown));
+}
+
 std::optional<std::string> ProtocolNode::NameOf(GroupId group) const {
   std::string name = view->NameOf(group);
   if (view->FindNamespace(name) != group) return std::nullopt;

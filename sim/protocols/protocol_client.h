@@ -22,6 +22,10 @@ struct Shared;
 bool UsesRedis(const RunConfig& config, std::uint32_t client);
 bool UsesEtcd(const RunConfig& config, std::uint32_t client);
 
+// If the transaction writes, tells the checks of the history that it may take effect.
+void RecordUnknownWrite(Shared& shared, std::uint64_t client, GroupId group,
+                        const std::string& txn);
+
 struct ProtocolNode {
   Shared& shared;
   const Options& options;

@@ -491,6 +491,17 @@ enum class ScheduledOp : std::uint8_t {
   kDenyFallback,
   kStartFallback,
   kClearLateWrites,
+  kAddMember,
+  kRemoveMember,
+  kHandOver,
+  kResetClock,
+  kCreateNamespace,
+  kFlushNamespace,
+  kInspectNamespace,
+  kSetQuota,
+  kSetHistory,
+  kCompactHistory,
+  kListConflicts,
 };
 // One request to `node`, from a client of its own.
 struct OperationAction {
@@ -518,6 +529,30 @@ struct OperationAction {
        "An operator starts fallback on a node."},
       {"clear_late_writes", "", FaultClass::kNone, Ends::kAtOnce,
        "An operator clears a namespace's list of late writes."},
+      {"add_member", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator adds one of cluster.spares, or cancels the removal of a member. It is sent as "
+       "`replace_member` is."},
+      {"remove_member", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator removes a member, or cancels its addition. It is sent as `replace_member` is."},
+      {"hand_over", "", FaultClass::kNone, Ends::kAtOnce,
+       "A node transfers every leadership that it has, as before a shutdown."},
+      {"reset_clock", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator sets the calendar from a node's wall clock, if a majority agrees with it."},
+      {"create_namespace", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator creates one of the scenario's namespaces, which may exist already."},
+      {"flush_namespace", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator deletes all keys of a namespace in one request."},
+      {"inspect_namespace", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator requests a namespace's status."},
+      {"set_quota", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator limits a namespace's `rows` and `bytes`; without either, removes its quota."},
+      {"set_history", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator turns a namespace's history on, which keeps `revisions`; by default all."},
+      {"compact_history", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator compacts a namespace's history to its last `revisions`."},
+      {"list_conflicts", "", FaultClass::kNone, Ends::kAtOnce,
+       "An operator lists the first page of a namespace's conflicts, or the `latest`; with `late`, "
+       "only late writes."},
   };
   NodeRef node;
   std::string name_space = "default";
@@ -529,16 +564,27 @@ struct OperationAction {
   ScriptedSwitch switching{};
   std::int64_t after_ns = 0;
   bool is_pinned = false;
+  Quota quota{};
+  std::int64_t revisions = 0;
+  bool is_latest = false;
+  bool is_late_only = false;
+  bool changes_members() const {
+    return op == ScheduledOp::kReplaceMember || op == ScheduledOp::kAddMember ||
+           op == ScheduledOp::kRemoveMember;
+  }
   static void Fields(auto& self, auto&& field) {
+    const bool is_of_node =
+        self.op == ScheduledOp::kHandOver || self.op == ScheduledOp::kResetClock;
     const bool needs_node =
-        self.op < ScheduledOp::kSwitchMode || self.op == ScheduledOp::kStartFallback;
+        is_of_node || self.op < ScheduledOp::kSwitchMode || self.op == ScheduledOp::kStartFallback;
     field("node", self.node, needs_node ? kRequired : kAlwaysWritten);
-    if (self.op == ScheduledOp::kReplaceMember) {
-      field("remove", self.members.remove, kRequired);
-      field("add", self.members.add, kRequired);
-      field("lost", self.members.lost, kOptional);
-      return;
+    if (self.changes_members()) {
+      const bool removes = self.op != ScheduledOp::kAddMember;
+      if (removes) field("remove", self.members.remove, kRequired);
+      if (self.op != ScheduledOp::kRemoveMember) field("add", self.members.add, kRequired);
+      if (removes) field("lost", self.members.lost, kOptional);
     }
+    if (is_of_node || self.changes_members()) return;
     const bool drops = self.op == ScheduledOp::kDropNamespace;
     field("namespace", self.name_space, drops ? kRequired : kAlwaysWritten, AsNamespace{});
     if (self.op <= ScheduledOp::kDelete) field("key", self.key, kRequired, AsKey{});
@@ -546,6 +592,16 @@ struct OperationAction {
     if (self.op <= ScheduledOp::kDelete) field("pinned", self.is_pinned, kOptional);
     if (self.op == ScheduledOp::kAllowFallback)
       field("after", self.after_ns, kOptional, kAsInterval);
+    if (self.op == ScheduledOp::kSetQuota) {
+      field("rows", self.quota.rows, kOptional, AsCount());
+      field("bytes", self.quota.bytes, kOptional, AsCount());
+    }
+    if (self.op == ScheduledOp::kSetHistory || self.op == ScheduledOp::kCompactHistory)
+      field("revisions", self.revisions, kOptional, AsCount());
+    if (self.op == ScheduledOp::kListConflicts) {
+      field("latest", self.is_latest, kOptional);
+      field("late", self.is_late_only, kOptional);
+    }
     if (self.op != ScheduledOp::kSwitchMode) return;
     field("to", self.mode, kOptional);
     field("without", self.switching.without, kOptional);

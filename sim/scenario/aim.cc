@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/scenario/aim_commands.h"
 #include "sim/scenario/json_codec.h"
 #include "sim/scenario/nearest.h"
 #include "sim/scenario/protocol_steps.h"
@@ -24,6 +25,12 @@ std::vector<std::string> AllFaultNames() {
   Aim aim;
   aim.is_over_budget = true;
   return AimableFaults(aim);
+}
+
+std::vector<std::string> AllCommandNames() {
+  std::vector<std::string> names;
+  for (const OperatorCommand& command : OperatorCommands()) names.emplace_back(command.name);
+  return names;
 }
 
 std::vector<std::string> ReadAimNames(const JsonInput& in, const std::vector<std::string>& known,
@@ -76,7 +83,11 @@ void ReadAim(const JsonInput& in, Aim& aim) {
                  "requires \"over_budget\": true in budget");
     });
   });
-  members.Finish(R"(unknown key; "aim" has "at" and "faults")");
+  aim.commands = in.Has("faults") ? std::vector<std::string>{"transfer"} : AllCommandNames();
+  members.Take("commands", kOptional, [&](const JsonInput& list) {
+    aim.commands = ReadAimNames(list, AllCommandNames(), "an operator's command");
+  });
+  members.Finish(R"(unknown key; "aim" has "at", "faults" and "commands")");
   for (const ProtocolStep& step : ProtocolSteps()) {
     if (std::ranges::count(at, step.name) + std::ranges::count(at, ProtocolOf(step.name)) > 0)
       aim.steps.emplace_back(step.name);
@@ -86,7 +97,8 @@ void ReadAim(const JsonInput& in, Aim& aim) {
 std::string AimSchema() {
   return Cat(R"({"type":"object","additionalProperties":false,"properties":{"at":)",
              SchemaOfAimNames(ProtocolAndStepNames()), R"(,"faults":)",
-             SchemaOfAimNames(AllFaultNames()), "}}");
+             SchemaOfAimNames(AllFaultNames()), R"(,"commands":)",
+             SchemaOfAimNames(AllCommandNames()), "}}");
 }
 
 }  // namespace quorate::sim

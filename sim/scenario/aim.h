@@ -1,7 +1,7 @@
 // sim/scenario/aim.h — the key `aim` of a scenario, and the plan that a seed makes of it.
 //
 // Model: an *aimed run* starts a protocol (aim_generator.h), waits for one of its steps (protocol_steps.h), and then injects
-//   faults at the nodes that take part (sim/faults/aimed.h).
+//   faults at the nodes that take part, or sends an operator's commands (sim/faults/aimed.h).
 // Units: virtual nanoseconds.
 #pragma once
 #include <cstdint>
@@ -14,7 +14,7 @@ namespace quorate::sim {
 
 struct JsonInput;
 
-// The faults for one occurrence of a step.
+// The faults and commands for one occurrence of a step.
 struct AimedStep {
   enum class Timing : std::uint8_t {
     kAtStep,
@@ -35,6 +35,7 @@ struct AimedStep {
   std::uint64_t seed = 0;  // of the faults' nodes, times and parameters
   Timing timing = Timing::kAtStep;
   Length length = Length::kAny;
+  std::vector<std::string> commands = {};  // of aim_commands.h, in order
 };
 
 // Damage that starts a repair. Its place is chosen when it is due, so that some copy of everything is left.
@@ -52,6 +53,7 @@ struct Aim {
   // What a run may choose from.
   std::vector<std::string> steps;
   std::vector<std::string> faults;
+  std::vector<std::string> commands;
   bool is_over_budget = false;
   // Parallel to Fields(): the file or the command line has set it, so the generator does not.
   std::vector<bool> is_given;
@@ -61,7 +63,7 @@ struct Aim {
 
 // The actions that are faults. Those that Raft cannot tolerate are included only if `aim.is_over_budget`.
 std::vector<std::string> AimableFaults(const Aim& aim);
-// Sets `steps` and `faults`.
+// Sets `steps`, `faults` and `commands`.
 void ReadAim(const JsonInput& in, Aim& aim);
 std::string AimSchema();
 

@@ -15,29 +15,16 @@ std::vector<NodeId> DrawAbsentees(AimedRunDraft& run) {
   return absent;
 }
 
-// Sends the request to a participant.
-void SwitchDespite(AimedRunDraft& run, Mode to, std::vector<NodeId> absent) {
-  OperationAction request;
-  request.op = ScheduledOp::kSwitchMode;
-  request.node = run.VoterAfter(absent.back());
-  request.name_space = run.name();
-  request.mode = run.mode = to;
-  request.switching.force = to == Mode::kEventual;
-  std::sort(absent.begin(), absent.end());
-  if (to == Mode::kStrong) request.switching.without = absent;
-  run.Do(request);
-}
-
 // Schedules what follows the first request, and returns when the last switch begins.
 std::int64_t RepeatSwitches(AimedRunDraft run, std::vector<NodeId> absent) {
   run.now_ns += run.Timeouts(1, 2);
-  SwitchDespite(run, Mode::kStrong, absent);  // faults may have aborted the first attempt
+  run.Switch(Mode::kStrong, absent);  // faults may have aborted the first attempt
   if (!run.dice.OneIn(3)) return run.now_ns;
   run.now_ns += run.Timeouts(0, 1);
-  SwitchDespite(run, Mode::kEventual, absent);
+  run.Command("force_to_eventual", absent.back());
   run.now_ns += run.Timeouts(1, 2);
   if (run.dice.OneIn(3)) absent = {run.AnyVoter()};
-  SwitchDespite(run, Mode::kStrong, absent);
+  run.Switch(Mode::kStrong, absent);
   return run.now_ns;
 }
 
@@ -49,17 +36,6 @@ void ForkBeforeOutage(AimedRunDraft& run, NodeId node) {
   run.now_ns += run.Timeouts(1, 2);
   run.Do(IsolateAction{node}, run.Timeouts(1, 2));
   run.Do(CrashAction{.node = node, .lose = Loss::kOrigins}, run.timeout_ns / 50);
-}
-
-// Shortly before or after the switch, and mostly an absentee.
-void ReplaceAroundSwitch(AimedRunDraft run, NodeId participant) {
-  run.now_ns += run.Timeouts(0, 3) - run.timeout_ns;
-  OperationAction replace;
-  replace.op = ScheduledOp::kReplaceMember;
-  replace.node = participant;
-  replace.members.remove = run.dice.OneIn(2) ? run.subject : run.AnyVoter();
-  replace.members.add = NodeId(run.voters + 1);
-  run.Do(replace);
 }
 
 }  // namespace
@@ -84,9 +60,9 @@ std::int64_t StartAbsence(AimedRunDraft& run) {
   const std::int64_t start_ns = run.now_ns;
   const bool leaves_early = run.dice.OneIn(6);
   if (leaves_early) run.now_ns += run.Timeouts(2);
-  if (run.mode != Mode::kEventual) SwitchDespite(run, Mode::kEventual, absent);
+  if (run.mode != Mode::kEventual || !run.is_mode_certain) run.Switch(Mode::kEventual);
   run.now_ns += run.Timeouts(1, 2) / 2;
-  if (run.scenario.aim.plan.empty() && !leaves_early && run.dice.OneIn(5))
+  if (run.may_fork && !leaves_early && run.dice.OneIn(5))
     ForkBeforeOutage(run, run.dice.OneIn(2) ? run.subject : run.AnyVoter());
   AimedRunDraft outage = run;
   if (leaves_early) outage.now_ns = start_ns;
@@ -96,9 +72,7 @@ std::int64_t StartAbsence(AimedRunDraft& run) {
     run.Switch(Mode::kStrong);  // the absentees block this one
     run.now_ns += run.Timeouts(0, 1);
   }
-  SwitchDespite(run, Mode::kStrong, absent);
-  if (run.nodes > run.voters && run.scenario.aim.plan.empty())
-    ReplaceAroundSwitch(run, run.VoterAfter(absent.back()));
+  run.Switch(Mode::kStrong, absent);
   const std::int64_t last_ns = RepeatSwitches(run, absent);
   // They return during the first switch or later, or they never leave.
   const std::int64_t back_ns =

@@ -13,11 +13,6 @@ OperationAction OperatorRequest(const AimedRunDraft& run, ScheduledOp op, NodeId
   return request;
 }
 
-AimedRunDraft DraftAfter(AimedRunDraft run, std::int64_t delay_ns) {
-  run.now_ns += delay_ns;
-  return run;
-}
-
 void SetFallbackWorkload(AimedRunDraft& run) {
   run.settings.SetBetween("workload.stay", "0.4", "1");
   run.settings.SetBetween("workload.pinned", "0.1", "0.3", "0.5");
@@ -46,29 +41,20 @@ void LoseQuorum(AimedRunDraft run, std::int64_t for_ns) {
 
 // The others change what the subject relies on, without its knowledge.
 void ChangeDuringOutage(AimedRunDraft run) {
-  const NodeId peer = run.VoterAfter(run.subject);
-  run.Do(OperatorRequest(run, ScheduledOp::kDenyFallback, peer));
+  run.Command("deny_fallback", run.subject);
   run.now_ns += run.timeout_ns / 3;
-  if (run.dice.OneIn(3)) return run.Do(OperatorRequest(run, ScheduledOp::kAllowFallback, peer));
-  if (run.dice.OneIn(3)) return;
-  OperationAction request = OperatorRequest(run, ScheduledOp::kSwitchMode, peer);
-  request.mode = Mode::kEventual;
-  request.switching.force = true;
-  run.Do(request);
-  run.now_ns += run.Timeouts(1, 3);
-  request.mode = Mode::kStrong;
-  request.switching = {};
-  request.switching.without = {run.subject};
-  run.Do(request);
+  run.Command("force_to_eventual", run.subject);
+  run.After(run.Timeouts(1, 3)).Command("switch_without_member", run.subject);
 }
 
 }  // namespace
 
 std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   SetFallbackWorkload(run);
-  if (run.mode != Mode::kStrong) run.Switch(Mode::kStrong);
+  if (run.mode != Mode::kStrong || !run.is_mode_certain) run.Switch(Mode::kStrong);
   run.now_ns += run.timeout_ns;
-  const bool forks = run.scenario.aim.plan.empty() && run.dice.OneIn(4);
+  const bool forks = run.may_fork && run.dice.OneIn(4);
+  run.may_have_late_writes |= !forks;
   OperationAction allow = OperatorRequest(run, ScheduledOp::kAllowFallback, run.subject);
   if (forks || !run.dice.OneIn(3)) allow.after_ns = run.dice.LogBetween(1, 300) * 1'000'000;
   run.Do(allow);
@@ -77,18 +63,18 @@ std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   const std::int64_t for_ns = run.Timeouts(4, 6);
   LoseQuorum(run, for_ns);
   for (std::int64_t i = 3; i <= 5 && allow.after_ns == 0; ++i)
-    DraftAfter(run, run.Timeouts(i) / 2)
+    run.After(run.Timeouts(i) / 2)
         .Do(OperatorRequest(run, ScheduledOp::kStartFallback, run.subject));
   if (run.step == "fallback.overlay_rebuilt" || run.dice.OneIn(5))
-    DraftAfter(run, run.Timeouts(3)).Do(CrashAction{run.subject}, run.timeout_ns / 20);
-  if (run.dice.OneIn(3)) ChangeDuringOutage(DraftAfter(run, run.Timeouts(2, 4)));
+    run.After(run.Timeouts(3)).Do(CrashAction{run.subject}, run.timeout_ns / 20);
+  if (run.dice.OneIn(6)) ChangeDuringOutage(run.After(run.Timeouts(2, 4)));
   if (!forks && !run.dice.OneIn(4)) return for_ns + run.Timeouts(2);
 
   // The second outage may interrupt the drain. With an old disk, the subject reuses sequence numbers in it.
-  AimedRunDraft again = DraftAfter(run, for_ns + run.Timeouts(0, 2));
+  AimedRunDraft again = run.After(for_ns + run.Timeouts(0, 2));
   LoseQuorum(again, run.Timeouts(4));
   if (forks) {
-    DraftAfter(run, run.Timeouts(1, 4)).Do(ImageAction{run.subject});
+    run.After(run.Timeouts(1, 4)).Do(ImageAction{run.subject});
     again.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
   }
   return again.now_ns - run.now_ns + run.Timeouts(6);

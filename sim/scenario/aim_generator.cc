@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/scenario/aim_commands.h"
+#include "sim/scenario/aim_features.h"
 #include "sim/scenario/aim_recipes.h"
 #include "sim/scenario/protocol_steps.h"
 #include "sim/scenario/text.h"
@@ -22,6 +24,15 @@ class AimGenerator {
       if (std::ranges::all_of(steps, [&](const auto& earlier) { return CanFollow(next, earlier); }))
         steps.push_back(next);
     }
+    // After other work, a restore often loses eventual writes, and that excuse would hide all else.
+    const auto restore = std::ranges::find(steps, "old_disk", ProtocolOf);
+    const bool forks = ProtocolOf(steps.front()) == "fork_repair";
+    is_start_plain_ = forks || (restore != steps.end() && !dice_.OneIn(5));
+    if (is_start_plain_ && !forks) {
+      std::iter_swap(steps.begin(), restore);
+      // Old releases cannot notice a restore.
+      std::erase_if(steps, [](const std::string& step) { return ProtocolOf(step) == "upgrade"; });
+    }
     DrawAimSettings(settings_, dice_);
     DrawCluster(steps);
     DrawNamespaces();
@@ -29,9 +40,15 @@ class AimGenerator {
     run_.timeout_ns = HighestOf(timeout.max);
     settings_.Set("workload.timeout", dice_.LogBetween(run_.timeout_ns, 3 * run_.timeout_ns));
     run_.now_ns = std::max(run_.Timeouts(2), HighestOf(settings_.At("time.warm_up").mean));
+    if (scenario_.programs.has_programs()) {
+      // A user's program expects its keys and its nodes to stay, and the usual limits.
+      std::erase_if(scenario_.aim.commands, [](const auto& name) { return name != "transfer"; });
+    } else {
+      settings_.Set("cluster.options.small_limits", R"({"one_of":[0,0.1,0.1,0.5]})");
+      if (!is_start_plain_) TurnFeaturesOn(run_);
+    }
     for (const std::string& step : steps) AddProtocol(step, &step == &steps.back());
     EndChaos();
-    if (MayUseLocks() && dice_.OneIn(12)) settings_.Set("workload.lock_clients", 3);
   }
 
  private:
@@ -57,7 +74,7 @@ class AimGenerator {
   static bool CanFollow(std::string_view second, std::string_view first) {
     const AimRecipe& recipe = RecipeOf(second);
     return recipe.position == AimRecipe::Position::kAny ||
-           (recipe.position == AimRecipe::Position::kOnce && &recipe != &RecipeOf(first));
+           (recipe.position != AimRecipe::Position::kFirst && &recipe != &RecipeOf(first));
   }
 
   // The schedule names nodes, so their number must not be drawn again.
@@ -73,7 +90,7 @@ class AimGenerator {
   void DrawCluster(const std::vector<std::string>& steps) {
     const bool needs_spare = std::ranges::any_of(steps, [this](const std::string& step) {
       return ProtocolOf(step) == "member_change" ||
-             ((ProtocolOf(step) == "absence" || ProtocolOf(step) == "old_disk") && dice_.OneIn(4));
+             dice_.OneIn(ProtocolOf(step) == "absence" || ProtocolOf(step) == "old_disk" ? 3 : 12);
     });
     const std::uint32_t spares = Fix("cluster.spares", needs_spare ? 1 : 0);
     auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
@@ -101,6 +118,9 @@ class AimGenerator {
   }
 
   void AddProtocol(const std::string& step, bool is_last) {
+    if (run_.Forks() && RecipeOf(step).position == AimRecipe::Position::kOnceWithoutFork) return;
+    if (!std::exchange(is_start_plain_, false) && !run_.Forks() && dice_.OneIn(5))
+      LeaveWorkUnfinished(run_);
     run_.step = step;
     run_.is_in_any_group = false;
     // The engine gives up on a step after 1, 4 or 8 timeouts.
@@ -108,19 +128,22 @@ class AimGenerator {
         run_.Timeouts(dice_.OneIn(40) ? 24 : dice_.Pick<int>({2, 2, 2, 3, 5, 5, 6, 12}));
     const std::int64_t prepared_from_ns = run_.now_ns;
     std::int64_t length_ns = RecipeOf(step).start(run_);
+    run_.may_fork = false;
+    const std::size_t first_aimed = scenario_.aim.plan.size();
     const std::uint64_t pattern = dice_.Below(is_last ? 5 : 4);
     if (pattern == 0) AimAt(step, 2 + dice_.Below(2));
     if (pattern == 1) AimChain(step);
     if (pattern == 2) length_ns += AimHold(step);
     if (pattern == 3) length_ns += AimInterruption(step);
     if (pattern == 4) AimLoss(step);
+    if (!run_.Forks() && !dice_.OneIn(3))
+      AimCommands(dice_.OneIn(2) ? scenario_.aim.plan[first_aimed] : AimAt(step, 0));
     if (dice_.OneIn(2)) {
       AimedStep& aimed = AimAt(step, 1);
       aimed.timing = AimedStep::Timing::kAtNewMark;
       aimed.skipped = dice_.Below(5);
     }
     end_ns_ = std::max(end_ns_, run_.now_ns + length_ns);
-    if (run_.name_space != 0 && is_last && dice_.OneIn(2)) DropNamespaceWithin(length_ns);
     // The next protocol may already be running when this one starts.
     const std::int64_t lead_ns = std::min(run_.timeout_ns, run_.now_ns - prepared_from_ns);
     run_.now_ns += dice_.OneIn(3) ? dice_.Between(0, lead_ns + length_ns / 4) - lead_ns
@@ -128,14 +151,40 @@ class AimGenerator {
     if (dice_.OneIn(3)) run_.subject = run_.AnyVoter();
   }
 
-  void DropNamespaceWithin(std::int64_t length_ns) {
-    AimedRunDraft later = run_;
-    later.now_ns += dice_.Between(0, length_ns);
-    OperationAction drop;
-    drop.op = ScheduledOp::kDropNamespace;
-    drop.node = run_.AnyVoter();
-    drop.name_space = run_.name();
-    later.Do(drop);
+  // Each further command repeats the one before it, undoes it, or is any other.
+  void AimCommands(AimedStep& aimed) {
+    const OperatorCommand* command = DrawCommand();
+    for (int count = dice_.Pick<int>({1, 2, 2, 2, 3, 3, 4}); count > 0 && command != nullptr;
+         --count) {
+      aimed.commands.emplace_back(command->name);
+      run_.is_mode_certain &= command->topic != CommandTopic::kMode;
+      run_.may_have_late_writes |=
+          command->name == "allow_fallback" || command->name == "switch_without_member";
+      // No change of members is sent within a client's timeout of the horizon.
+      if (command->topic == CommandTopic::kMembers)
+        end_ns_ = std::max(end_ns_, run_.now_ns + run_.Timeouts(4));
+      const std::uint64_t next = dice_.Below(5);
+      if (next == 0) continue;
+      command = next < 3 && run_.Allows({command->undo}) ? &FindOperatorCommand(command->undo)
+                                                         : DrawCommand();
+    }
+  }
+
+  // Those about the protocol's own topic get a third of the draws. nullptr: none is possible.
+  const OperatorCommand* DrawCommand() {
+    const bool is_related = dice_.OneIn(3);
+    std::vector<std::int64_t> weights;
+    for (const OperatorCommand& command : OperatorCommands()) {
+      const bool is_possible =
+          run_.Allows({command.name}) &&
+          (command.needs != CommandNeeds::kSpare || run_.nodes > run_.voters) &&
+          (command.needs != CommandNeeds::kOtherNamespace || scenario_.namespaces.size() > 1);
+      const bool is_favoured =
+          is_related && command.topic == TopicOfProtocol(ProtocolOf(run_.step));
+      weights.push_back(is_possible ? command.weight * (is_favoured ? 100 : 1) : 0);
+    }
+    if (std::ranges::max(weights) == 0) return nullptr;
+    return &OperatorCommands()[PickWeighted(weights, dice_.Bits())];
   }
 
   // Each fault hits the recovery from the one before: the step's next attempt, or a later step.
@@ -193,6 +242,8 @@ class AimGenerator {
                     .seed = dice_.Bits()};
     while (aimed.faults.size() < faults && !scenario_.aim.faults.empty())
       aimed.faults.push_back(DrawFault());
+    // Unlike a fault, a transfer changes the leader before the step is over.
+    if (dice_.OneIn(6) && run_.Allows({"transfer"})) aimed.commands = {"transfer"};
     return scenario_.aim.plan.emplace_back(std::move(aimed));
   }
 
@@ -205,21 +256,10 @@ class AimGenerator {
     return dice_.OneIn(2) && std::ranges::count(allowed, common) > 0 ? common : dice_.Pick(allowed);
   }
 
-  // Locks need the default namespace to stay strong, and replace the clients of connections.
-  bool MayUseLocks() const {
-    const auto switches = [](const ScheduleEntry& entry) {
-      const auto* const request = std::get_if<OperationAction>(&entry.action);
-      return request != nullptr && request->op == ScheduledOp::kSwitchMode;
-    };
-    return std::ranges::none_of(scenario_.schedule, switches) &&
-           !settings_.IsGiven("workload.ops.switch_mode") &&
-           !settings_.IsGiven("workload.connections.clients");
-  }
-
   void EndChaos() {
     run_.now_ns = end_ns_ + run_.timeout_ns;
     // A switch to strong checks that every acknowledged write is kept.
-    if (run_.mode == Mode::kEventual && dice_.OneIn(2)) {
+    if ((run_.mode == Mode::kEventual || !run_.is_mode_certain) && dice_.OneIn(2)) {
       run_.Switch(Mode::kStrong);
       run_.now_ns += run_.timeout_ns;
     }
@@ -238,7 +278,8 @@ class AimGenerator {
   AimDice dice_;
   AimSettings settings_{scenario_};
   AimedRunDraft run_{scenario_, settings_, dice_};
-  std::int64_t end_ns_ = 0;  // of the protocols, if no fault delays them
+  bool is_start_plain_ = false;  // nothing may happen before the first protocol
+  std::int64_t end_ns_ = 0;      // of the protocols, if no fault delays them
 };
 
 }  // namespace

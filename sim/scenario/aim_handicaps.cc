@@ -5,14 +5,8 @@
 namespace quorate::sim {
 namespace {
 
-bool AllowsFaults(const AimedRunDraft& run, std::initializer_list<std::string_view> names) {
-  return std::ranges::all_of(names, [&](std::string_view name) {
-    return std::ranges::count(run.scenario.aim.faults, name) > 0;
-  });
-}
-
 void KeepFault(AimedRunDraft& run, const Action& action) {
-  if (!AllowsFaults(run, {NameOf(action)})) return;
+  if (!run.Allows({NameOf(action)})) return;
   run.Do(action, run.timeout_ns + run.dice.Between(run.max_duration_ns / 2, run.max_duration_ns));
   run.now_ns += run.Timeouts(0, 1);
 }
@@ -62,7 +56,7 @@ void AddHandicaps(AimedRunDraft& run) {
 }
 
 void LeaveOneCopy(AimedRunDraft& run, NodeId holder) {
-  if (run.voters < 3 || !AllowsFaults(run, {"isolate"})) return;
+  if (run.voters < 3 || !run.Allows({"isolate"})) return;
   const NodeId lagging = run.VoterAfter(holder);
   const std::int64_t for_ns = run.Timeouts(1, 2);
   run.Do(IsolateAction{lagging}, for_ns + run.timeout_ns / 4);
@@ -75,7 +69,7 @@ void WithholdWrites(AimedRunDraft& run, const NodeRef& node) {
 }
 
 void WriteAheadOfTime(AimedRunDraft& run, NodeId node) {
-  if (!AllowsFaults(run, {"clock_step", "isolate", "crash"})) return;
+  if (!run.Allows({"clock_step", "isolate", "crash"})) return;
   const std::int64_t by_ns = std::min(run.Timeouts(2, 24), kDayNs);
   const std::int64_t for_ns = run.Timeouts(3, 4);
   run.Do(ClockStepAction{node, by_ns});

@@ -21,19 +21,11 @@ void RestartBriefly(AimedRunDraft& run, NodeId node, Loss loss = Loss::kNothing)
 }
 
 void ChangeCatalogue(AimedRunDraft& run) {
-  OperationAction request;
-  request.node = run.VoterAfter(run.subject);
-  if (run.nodes > run.voters) {
-    request.op = ScheduledOp::kReplaceMember;
-    request.members.remove = run.AnyVoter();
-    request.members.add = NodeId(run.voters + 1);
-  } else if (run.scenario.namespaces.size() > 1) {
-    request.op = ScheduledOp::kDropNamespace;
-    request.name_space = run.scenario.namespaces[1].name;
-  } else {
-    return;
-  }
-  run.Do(request);
+  if (run.nodes > run.voters) return run.Command("replace_member", run.AnyVoter());
+  if (run.scenario.namespaces.size() == 1) return;
+  AimedRunDraft other = run;
+  other.name_space = 1;
+  other.Command("drop_namespace", run.subject);
 }
 
 // Something that the subject will forget, besides the clients' writes.
@@ -119,8 +111,10 @@ void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
 }  // namespace
 
 std::int64_t StartOldDisk(AimedRunDraft& run) {
-  run.now_ns += run.Timeouts(1, 2);
-  const bool is_majority = run.dice.OneIn(12);
+  const bool is_first = run.scenario.aim.plan.empty();
+  if (is_first) run.now_ns += run.Timeouts(1, 2);
+  // Such a restore loses writes, so it would hide what earlier protocols have done.
+  const bool is_majority = is_first && run.dice.OneIn(12);
   if (!is_majority && run.mode == Mode::kStrong && run.dice.OneIn(6)) run.Switch(Mode::kEventual);
   run.Do(TransferAction{run.name(), run.dice.OneIn(4) ? run.subject : run.VoterAfter(run.subject)});
   run.now_ns += run.timeout_ns / 2;
@@ -147,7 +141,6 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
     AddHandicaps(run);
     RestartBriefly(run, run.subject, Loss::kImage);
   }
-  if (run.dice.OneIn(3)) ChangeCatalogue(run);
   // The steps begin with the restore.
   run.now_ns -= run.timeout_ns / 8;
   return run.Timeouts(5);

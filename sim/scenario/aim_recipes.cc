@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/scenario/aim_absence.h"
+#include "sim/scenario/aim_commands.h"
 #include "sim/scenario/aim_fallback.h"
 #include "sim/scenario/aim_handicaps.h"
 #include "sim/scenario/aim_old_disk.h"
@@ -13,18 +14,18 @@ namespace {
 
 bool IsFirstProtocol(const AimedRunDraft& run) { return run.scenario.aim.plan.empty(); }
 
-bool HasFork(const AimedRunDraft& run) {
-  return std::ranges::any_of(run.scenario.schedule, [](const ScheduleEntry& entry) {
+bool SchedulesLoss(const AimedRunDraft& run, Loss loss) {
+  return std::ranges::any_of(run.scenario.schedule, [&](const ScheduleEntry& entry) {
     const auto* const crash = std::get_if<CrashAction>(&entry.action);
-    return crash != nullptr && (crash->lose == Loss::kOrigins || crash->lose == Loss::kImage);
+    return crash != nullptr && crash->lose == loss;
   });
 }
 
 // Lets clients write in that mode for a while.
 void RunInMode(AimedRunDraft& run, Mode mode) {
-  if (run.mode == mode && !IsFirstProtocol(run)) return;
-  if (run.mode != mode) run.Switch(mode);
-  run.now_ns += run.Timeouts(1, 2);
+  const bool must_wait = run.mode != mode || IsFirstProtocol(run);
+  if (run.mode != mode || !run.is_mode_certain) run.Switch(mode);
+  if (must_wait) run.now_ns += run.Timeouts(1, 2);
 }
 
 void RunInEitherMode(AimedRunDraft& run) {
@@ -43,13 +44,6 @@ void CompactOften(AimedRunDraft& run) {
 
 void KeepWholeLogs(AimedRunDraft& run) {
   run.settings.Set("cluster.options.snapshot_every", 1'000);
-}
-
-void DamageStore(AimedRunDraft& run, NodeId node, StorePart store) {
-  const std::int64_t salt = run.dice.Between(0, 999'999);
-  std::vector<PlannedDamage>& all = run.scenario.aim.damage;
-  all.push_back({run.now_ns + 500 + 1'000 * std::ssize(all), node, store, salt,
-                 run.timeout_ns / run.dice.LogBetween(4, 60)});
 }
 
 std::int64_t StartElection(AimedRunDraft& run) {
@@ -78,9 +72,7 @@ std::int64_t StartTransfer(AimedRunDraft& run) {
   AddHandicaps(run);
   run.Do(TransferAction{run.name(), run.subject});
   // The subject may be the leader already.
-  AimedRunDraft later = run;
-  later.now_ns += run.timeout_ns;
-  later.Do(TransferAction{run.name(), {}});
+  run.After(run.timeout_ns).Do(TransferAction{run.name(), {}});
   return run.Timeouts(1);
 }
 
@@ -98,14 +90,13 @@ std::int64_t StartSnapshot(AimedRunDraft& run) {
     }
     AddHandicaps(run);
     run.is_in_any_group = true;
-    DamageStore(run, run.subject, StorePart::kMap);
+    run.Damage(run.subject, StorePart::kMap);
     return run.Timeouts(2);
   }
   CompactOften(run);
   const std::int64_t for_ns = run.Timeouts(3, 4);
   TakeNodeAway(run, run.subject, for_ns);
-  AimedRunDraft meanwhile = run;
-  meanwhile.now_ns += for_ns - run.timeout_ns;
+  AimedRunDraft meanwhile = run.After(for_ns - run.timeout_ns);
   must_wait ? WithholdWrites(meanwhile, LeaderOf{run.name()}) : AddHandicaps(meanwhile);
   run.now_ns += for_ns;
   return run.Timeouts(2);
@@ -119,23 +110,13 @@ std::int64_t StartMemberChange(AimedRunDraft& run) {
     return run.Timeouts(4);
   }
   // The product cannot repair a fork once the only member with the adopted branch is lost (ADR 20).
-  const bool may_lose_member = !HasFork(run);
-  if (run.dice.OneIn(6) && may_lose_member) {
-    // These also add or remove alone, and replace a change that is in progress.
-    run.settings.SetBetween("workload.ops.replace_member", "3", "10");
-    return run.Timeouts(5);
-  }
-  OperationAction replace;
-  replace.members.lost = run.voters > 2 && run.dice.OneIn(5) && may_lose_member;
-  if (replace.members.lost) {
+  const bool is_lost =
+      run.voters > 2 && run.dice.OneIn(5) && !run.Forks() && !SchedulesLoss(run, Loss::kImage);
+  if (is_lost) {
     run.Do(CrashAction{run.subject});
     run.now_ns += run.Timeouts(0, 2);
   }
-  replace.op = ScheduledOp::kReplaceMember;
-  replace.node = run.VoterAfter(run.subject);
-  replace.members.remove = run.subject;
-  replace.members.add = NodeId(run.voters + 1);
-  run.Do(replace);
+  run.Command(is_lost ? "replace_lost_member" : "replace_member", run.subject);
   run.is_in_any_group = run.dice.OneIn(4);
   return run.Timeouts(5);
 }
@@ -164,9 +145,7 @@ std::int64_t StartSwitchToStrong(AimedRunDraft& run) {
   }
   run.Switch(Mode::kStrong);
   // The faults may abort the first attempt.
-  AimedRunDraft later = run;
-  later.now_ns += run.Timeouts(2, 5);
-  later.Switch(run.dice.OneIn(3) ? Mode::kEventual : Mode::kStrong);
+  run.After(run.Timeouts(2, 5)).Switch(Mode::kStrong);
   return run.Timeouts(2);
 }
 
@@ -200,13 +179,12 @@ std::int64_t StartForkRepair(AimedRunDraft& run) {
   const std::int64_t apart_ns = run.Timeouts(2, 4);
   run.Do(PartitionAction{{side}}, apart_ns);
   run.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
-  AimedRunDraft later = run;
-  later.now_ns += apart_ns - run.timeout_ns / 4;
+  AimedRunDraft later = run.After(apart_ns - run.timeout_ns / 4);
   if (!run.dice.OneIn(3)) {
     AddHandicaps(later);
   } else {
-    run.dice.OneIn(2) ? DamageStore(later, run.subject, StorePart::kMap)
-                      : DamageStore(later, run.AnyVoter(), StorePart::kLog);
+    run.dice.OneIn(2) ? later.Damage(run.subject, StorePart::kMap)
+                      : later.Damage(run.AnyVoter(), StorePart::kLog);
   }
   run.is_in_any_group = true;
   if (run.step == "fork_repair.restored") return apart_ns + run.Timeouts(4);
@@ -229,7 +207,7 @@ void MakeStatesDiffer(AimedRunDraft& run) {
   run.now_ns += for_ns - run.timeout_ns / 4;
   // One state whose lost rows are all unchanged would be enough for a plain rebuild.
   for (std::uint32_t i = 0; i < 2 * run.voters; ++i)
-    DamageStore(run, NodeId(1 + i % run.voters), StorePart::kMap);
+    run.Damage(NodeId(1 + i % run.voters), StorePart::kMap);
 }
 
 // An isolated node gets no snapshot, so it replays all that the run has done so far.
@@ -239,7 +217,7 @@ std::int64_t StartReplay(AimedRunDraft& run) {
   if (run.dice.OneIn(3)) run.Switch(run.mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong);
   run.now_ns += run.Timeouts(0, 2);
   run.Do(IsolateAction{run.subject}, run.Timeouts(4, 6));
-  for (int i = 0; i < 2; ++i) DamageStore(run, run.subject, StorePart::kMap);
+  for (int i = 0; i < 2; ++i) run.Damage(run.subject, StorePart::kMap);
   run.is_in_any_group = true;
   return run.Timeouts(5);
 }
@@ -259,7 +237,7 @@ std::int64_t StartRebuild(AimedRunDraft& run) {
                                                                    : AddHandicaps(run);
   for (std::uint32_t node = 1; node <= run.voters; ++node) {
     for (std::size_t i = 1; i < 2 * run.scenario.namespaces.size(); ++i)
-      DamageStore(run, NodeId(node), StorePart::kMap);
+      run.Damage(NodeId(node), StorePart::kMap);
   }
   run.is_in_any_group = true;
   return run.Timeouts(5);
@@ -280,6 +258,8 @@ std::int64_t StartLogRepair(AimedRunDraft& run) {
   run.settings.SetBetween("cluster.options.log_keep", "5", "100");
   const bool is_last_copy = run.dice.OneIn(3);
   if (is_last_copy) {
+    // The rows do not say in which order an entry had its writes.
+    run.settings.SetBetween("workload.ops.batch", "30", "200", "0.5");
     LeaveOneCopy(run, run.subject);
   } else if (run.mode == Mode::kStrong && run.dice.OneIn(3)) {
     AppendAlone(run);
@@ -288,7 +268,7 @@ std::int64_t StartLogRepair(AimedRunDraft& run) {
   }
   const bool hits_several = run.dice.OneIn(3);
   for (std::int64_t i = run.dice.Between(2, 5); i > 0; --i)
-    DamageStore(run, hits_several ? run.AnyVoter() : run.subject, StorePart::kLog);
+    run.Damage(hits_several ? run.AnyVoter() : run.subject, StorePart::kLog);
   if (is_last_copy || run.dice.OneIn(3)) {
     // After a restart, neither the memory nor the state has the entries.
     if (IsFirstProtocol(run)) KeepWholeLogs(run);
@@ -395,9 +375,7 @@ std::int64_t StartDivergence(AimedRunDraft& run) {
   run.settings.SetBetween("workload.keys", "20", "60");
   run.Do(CrashAction{.node = run.subject, .lose = is_strong ? Loss::kStrongRow : Loss::kRow},
          run.timeout_ns / 20);
-  AimedRunDraft later = run;
-  later.now_ns += run.timeout_ns / 2;
-  if (run.dice.OneIn(3)) later.Do(TransferAction{run.name(), run.subject});
+  if (run.dice.OneIn(3)) run.After(run.timeout_ns / 2).Do(TransferAction{run.name(), run.subject});
   // Digests are compared where the replicas are at the same position.
   run.settings.SetBetween("workload.rate", "5/s", "20/s");
   return run.Timeouts(6);
@@ -412,19 +390,54 @@ std::int64_t StartQuiescence(AimedRunDraft& run) {
 
 }  // namespace
 
+AimedRunDraft AimedRunDraft::After(std::int64_t delay_ns) const {
+  AimedRunDraft later = *this;
+  later.now_ns += delay_ns;
+  return later;
+}
+
+bool AimedRunDraft::Allows(std::initializer_list<std::string_view> names) const {
+  const Aim& aim = scenario.aim;
+  return std::ranges::all_of(names, [&](std::string_view one) {
+    return std::ranges::count(aim.faults, one) + std::ranges::count(aim.commands, one) > 0;
+  });
+}
+
+bool AimedRunDraft::Forks() const { return SchedulesLoss(*this, Loss::kOrigins); }
+
 // Entries are a microsecond apart, which keeps their order.
 void AimedRunDraft::Do(Action action, std::int64_t for_ns) {
   const std::int64_t at_ns = now_ns + 1'000 * (1 + std::ssize(scenario.schedule));
   scenario.schedule.push_back({AtTime{at_ns}, std::move(action), for_ns});
 }
 
-void AimedRunDraft::Switch(Mode to) {
+void AimedRunDraft::Command(std::string_view command, NodeId member) {
+  const CommandTarget target{name(), VoterAfter(member), member, NodeId(voters + 1)};
+  Do(FindOperatorCommand(command).draw(target, dice));
+}
+
+void AimedRunDraft::Switch(Mode to, std::vector<NodeId> without) {
   OperationAction request;
   request.op = ScheduledOp::kSwitchMode;
-  request.node = VoterAfter(subject);
+  request.node = VoterAfter(without.empty() ? subject : without.back());
   request.name_space = name();
   request.mode = mode = to;
+  request.switching.force = to == Mode::kEventual && may_have_late_writes;
+  if (request.switching.force) {
+    Command("deny_fallback", subject);
+    now_ns += timeout_ns / 4;
+  }
+  may_have_late_writes |= !without.empty();
+  std::ranges::sort(without);
+  request.switching.without = std::move(without);
   Do(request);
+}
+
+void AimedRunDraft::Damage(NodeId node, StorePart store) {
+  const std::int64_t salt = dice.Between(0, 999'999);
+  std::vector<PlannedDamage>& all = scenario.aim.damage;
+  all.push_back({now_ns + 500 + 1'000 * std::ssize(all), node, store, salt,
+                 timeout_ns / dice.LogBetween(4, 60)});
 }
 
 const std::vector<AimRecipe>& AimRecipes() {
@@ -439,20 +452,20 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"absence", 4, kAny, StartAbsence},
       {"collection", 2, kAny, StartCollection},
       {"fork_repair", 14, kFirst, StartForkRepair},
-      {"old_disk", 10, kFirst, StartOldDisk},
+      {"old_disk", 10, kOnceWithoutFork, StartOldDisk},
       {"fallback", 4, kOnce, StartFallbackOutage},
       {"rebuild", 4, kOnce, StartRebuild},
       {"log_repair", 3, kAny, StartLogRepair},
-      {"upgrade", 3, kFirst, StartUpgrade},
+      {"upgrade", 3, kOnceWithoutFork, StartUpgrade},
       {"strong_request", 2, kAny, StartStrongRequests},
       {"eventual_request", 2, kAny, StartEventualRequests},
       {"release", 2, kAny, StartRelease},
       {"expiry", 1, kAny, StartExpiry},
       {"lease", 1, kOnce, StartLeases},
       {"handover", 2, kOnce, StartHandover},
-      {"read_errors", 1, kFirst, StartReadErrors},
-      {"divergence", 2, kFirst, StartDivergence},
-      {"quiescence", 2, kFirst, StartQuiescence},
+      {"read_errors", 1, kOnceWithoutFork, StartReadErrors},
+      {"divergence", 2, kOnceWithoutFork, StartDivergence},
+      {"quiescence", 2, kOnceWithoutFork, StartQuiescence},
   };
   return *recipes;
 }

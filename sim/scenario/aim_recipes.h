@@ -18,10 +18,18 @@ struct AimedRunDraft {
   NodeId AnyVoter() { return NodeId(static_cast<std::uint32_t>(1 + dice.Below(voters))); }
   NodeId VoterAfter(NodeId node) const { return NodeId(node.value() % voters + 1); }
   const std::string& name() const { return scenario.namespaces[name_space].name; }
+  AimedRunDraft After(std::int64_t delay_ns) const;
+  // Whether `aim` has all of these faults and commands.
+  bool Allows(std::initializer_list<std::string_view> names) const;
+  // Whether the schedule takes a node's eventual namespaces back to an old copy.
+  bool Forks() const;
 
   // These schedule an action just after `now_ns`.
   void Do(Action action, std::int64_t for_ns = 0);
-  void Switch(Mode to);
+  // One of aim_commands.h about that member, which is sent to the next voter.
+  void Command(std::string_view command, NodeId member);
+  void Switch(Mode to, std::vector<NodeId> without = {});
+  void Damage(NodeId node, StorePart store);
 
   Scenario& scenario;
   AimSettings& settings;
@@ -32,6 +40,10 @@ struct AimedRunDraft {
   std::uint32_t voters = 0;  // the first nodes
   std::size_t name_space = 0;
   Mode mode = Mode::kStrong;  // of that namespace at `now_ns`
+  bool may_fork = true;       // nothing else has happened yet
+  // Aimed commands may have changed the mode.
+  bool is_mode_certain = true;
+  bool may_have_late_writes = false;  // or may allow fallback
   // See AimedStep.
   std::string_view step = {};
   NodeId subject = {};
@@ -40,7 +52,8 @@ struct AimedRunDraft {
 };
 
 struct AimRecipe {
-  enum class Position : std::uint8_t { kAny, kOnce, kFirst };  // among the protocols of a run
+  // Among the protocols of a run.
+  enum class Position : std::uint8_t { kAny, kOnce, kOnceWithoutFork, kFirst };
 
   std::string_view protocol;
   std::int64_t weight;

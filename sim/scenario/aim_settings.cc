@@ -118,7 +118,6 @@ void SetRareLimits(AimSettings& it, AimDice& dice) {
   for (const auto& [key, low, high] : kSmallLimits) {
     if (dice.OneIn(8)) it.SetBetween(Cat("cluster.", key), low, high);
   }
-  it.Set("cluster.options.small_limits", R"({"one_of":[0,0.1,0.1,0.5]})");
   if (dice.OneIn(16)) it.SetBetween("cluster.options.max_requests", "4", "12");
   if (dice.OneIn(16)) it.SetBetween("disk.capacity", "8KiB", "64KiB");
 }

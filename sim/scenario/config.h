@@ -410,7 +410,7 @@ struct RunConfig {
 
   bool has_programs() const { return programs.clients > 0; }
   // Writes that a node composes for programs or lock clients are in no client's history.
-  bool has_unrecorded_writes() const { return has_programs() || workload.lock_clients > 0; }
+  bool has_unrecorded_writes() const { return has_programs(); }
 };
 
 // Whether the run may start bursts. In a script their operations are already written out.

@@ -180,8 +180,7 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       "through the etcd API, where a method fits.");
   Add(fields, "workload.lock_clients", InOut(Work, &WorkloadConfig::lock_clients),
       Number("0", 0, 100),
-      "Number of clients of etcd's Lock and Election, in the default namespace. They replace those "
-      "of workload.connections.");
+      "Number of clients of etcd's Lock and Election, in the default namespace.");
   Add(fields, "workload.retry_after", PerEvent{Into(Work, &WorkloadConfig::retry_after_ns)},
       {Unit::kDuration, R"(["100ms","500ms"])", Milliseconds(1).ns, kHour},
       "Time after which a client with a session retries an unanswered request.");
@@ -217,8 +216,10 @@ void AddWorkloadFields(std::vector<Field>& fields) {
              "A list of [actions](#schedule-actions), each at a time or when a mark is reached.");
   AddSpecial(fields, "aim", AimSchema(),
              "Makes each run start a protocol, and aims faults at its steps. An object: `at` lists "
-             "[protocols or steps](#protocol-steps), and `faults` lists actions; both default to "
-             "all. The seed also chooses settings that the file leaves out.");
+             "[protocols or steps](#protocol-steps), `faults` lists actions, and `commands` lists "
+             "[operators' commands](../simulate/aimed.md#commands). Each defaults to all, but with "
+             "`faults` the only default command is `transfer`. The seed also chooses settings that "
+             "the file leaves out.");
 }
 
 void AddCheckFields(std::vector<Field>& fields) {

@@ -147,7 +147,7 @@ class TreeBuilder {
 
 // Keeps a message on one line of a length that can be read, whatever a key or a text contains.
 std::string OneLine(std::string_view text) {
-  constexpr std::size_t kMost = 500;
+  constexpr std::size_t kMost = 700;
   std::string line;
   for (const char c : text) {
     // Not in the middle of a character.

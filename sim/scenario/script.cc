@@ -52,9 +52,11 @@ const char* NameOf(NodeSite site) {
 }
 
 std::size_t ScheduledOperationsOf(const RunConfig& config) {
-  return static_cast<std::size_t>(std::ranges::count_if(config.schedule, [](const auto& entry) {
-    return std::holds_alternative<OperationAction>(entry.action);
-  }));
+  std::size_t count = 0;
+  for (const ScheduleEntry& entry : config.schedule)
+    count += std::holds_alternative<OperationAction>(entry.action) ? 1 : 0;
+  for (const AimedStep& step : config.aim.plan) count += step.commands.size();
+  return count;
 }
 
 std::size_t DrawnClientsOf(const RunConfig& config) {

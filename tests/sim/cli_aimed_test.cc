@@ -60,7 +60,8 @@ TEST(AimedReport, ShardsAddUp) {
   EXPECT_EQ(nlohmann::json::parse(RenderJson(merged, 0))["aimed"].dump(),
             R"({"a.x crash":4,"a.x cut":2,"a.x wipe":0,"a.y cut":0})");
   const std::string table = RenderTable(merged, 0);
-  EXPECT_NE(table.find("2 of 4 pairs of step and fault reached, at 1 of 2 steps"), table.npos);
+  EXPECT_NE(table.find("2 of 4 pairs of step and fault or command reached, at 1 of 2 steps"),
+            table.npos);
   EXPECT_NE(table.find("2 of 3: all but wipe\n"), table.npos);
 }
 

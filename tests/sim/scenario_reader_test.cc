@@ -75,7 +75,7 @@ const Mistake kMistakes[] = {
     {"NumberWithoutBounds", With(R"("network":{"loss":1e400})"),
      "network.loss: a number out of range at line 1, column 54"},
     {"KeysWithoutEnd", R"({"format":1)" + ManyKeys(2'000) + "}", "$: more than 1000 keys"},
-    {"KeyWithoutEnd", With("\"" + std::string(100'000, 'k') + "\":1"), std::string(500, 'k') + "…"},
+    {"KeyWithoutEnd", With("\"" + std::string(100'000, 'k') + "\":1"), std::string(700, 'k') + "…"},
     {"NoColon", "{\"format\" 1}", "format: invalid JSON at line 1, column 11"},
     {"SecondLine", "{\"format\":1,\n  \"about\": nope}",
      "about: invalid JSON at line 2, column 13"},
@@ -390,7 +390,9 @@ const Mistake kMistakes[] = {
      "old_image, "
      "lying_sync, transfer, change_members, foreign_hello, "
      "put, get, delete, drop_namespace, switch_mode, replace_member, allow_fallback, "
-     "deny_fallback, start_fallback, clear_late_writes"},
+     "deny_fallback, start_fallback, clear_late_writes, add_member, remove_member, hand_over, "
+     "reset_clock, create_namespace, flush_namespace, inspect_namespace, set_quota, set_history, "
+     "compact_history, list_conflicts"},
     {"DropsWithoutANamespaceToDrop", With(R"("workload":{"ops":{"put":1,"drop_namespace":1}})"),
      "workload.ops.drop_namespace: has no effect without a namespace besides \"default\""},
     {"AbsenteesOfASwitchToEventual",

@@ -162,7 +162,7 @@ TEST(AimedRun, WarnsIfItsStepIsNotReached) {
       Parse(R"("time":{"horizon":"1500ms"},"aim":{"at":["rebuild.done"],"faults":["crash"]})")
           .value();
   const RunResult result = RunOnce(scenario, Draw(scenario, 1), 1, {});
-  EXPECT_EQ(result.aimed, (Counters{{"rebuild.done crash", 0}}));
+  EXPECT_EQ(result.aimed, (Counters{{"rebuild.done crash", 0}, {"rebuild.done transfer", 0}}));
   EXPECT_TRUE(std::ranges::any_of(
       result.warnings, [](const std::string& one) { return one.starts_with("no aimed fault"); }));
 }

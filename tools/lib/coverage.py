@@ -28,7 +28,8 @@ KINDS = ('branch', 'function', 'printer', 'assertion')
 # The engine throws nothing, so the code that cleans up after an exception would only add lines that cannot run.
 COUNTER_FLAGS = ('--coverage', '-fprofile-exclude-files=^/usr/', '-fno-exceptions', '-w')
 ASSERTION = re.compile(r'\b(REQUIRE|INVARIANT|UNREACHABLE)\(')
-PRINTER = re.compile(r'::(Render\w*|Show|Describe\w*|NameOf|\w+Text|AbslStringify|operator<<)[(<\[]|::Fields\[abi:')
+PRINTER = re.compile(r'::(Render\w*|Show|Describe\w*|NameOf|\w+Text|AbslStringify|operator<<|TermOf\w*)[(<\[]'
+                     r'|::Fields(\[abi:|\(std::variant)')
 
 # A suite kills its worker processes, or they call _exit. Neither would write the counters.
 WORKER_HOOKS = '''
