@@ -113,15 +113,20 @@ absl::StatusOr<std::int64_t> Scale(const Decimal& decimal, const Suffix& by, Rou
 template <std::size_t n>
 absl::StatusOr<std::int64_t> ReadSuffixed(const Json& json, const std::array<Suffix, n>& suffixes,
                                           Unit unit) {
-  const std::string example = Cat("needs a unit, like ", ExampleOf(unit));
-  if (json.kind == JsonKind::kNumber) return Reason(example);
-  if (json.kind != JsonKind::kText) return Reason(Cat("must be like ", ExampleOf(unit)));
+  const auto refuse = [&](const std::string& reason) {
+    std::string units;
+    for (const Suffix& suffix : suffixes) units += Cat(units.empty() ? "" : ", ", suffix.text);
+    return Reason(
+        Cat(reason, " like ", ExampleOf(unit), n == 1 ? " (unit: " : " (units: ", units, ")"));
+  };
+  if (json.kind == JsonKind::kNumber) return refuse("needs a unit,");
+  if (json.kind != JsonKind::kText) return refuse("must be");
   const absl::StatusOr<Decimal> decimal = ReadDecimal(json.text, false);
   if (!decimal.ok()) {
-    return Reason(Cat("\"", json.text, "\" is ", std::string(decimal.status().message()),
-                      "; it must be like ", ExampleOf(unit)));
+    return refuse(
+        Cat("\"", json.text, "\" is ", std::string(decimal.status().message()), "; it must be"));
   }
-  if (decimal->rest.empty()) return Reason(example);
+  if (decimal->rest.empty()) return refuse("needs a unit,");
   // Nine decimals and six are what ns and micro-events can hold; past them a text promises too
   // much.
   if (unit == Unit::kRate && decimal->decimals > 6) return Reason("too many digits");
@@ -129,7 +134,7 @@ absl::StatusOr<std::int64_t> ReadSuffixed(const Json& json, const std::array<Suf
     if (suffix.text != decimal->rest) continue;
     return Scale(*decimal, suffix, unit == Unit::kRate ? Rounding::kNearest : Rounding::kExact);
   }
-  return Reason(Cat("wrong unit \"", decimal->rest, "\"; it must be like ", ExampleOf(unit)));
+  return refuse(Cat("wrong unit \"", decimal->rest, "\"; it must be"));
 }
 
 absl::StatusOr<std::int64_t> ReadBare(const Json& json, const Suffix& by, Unit unit) {
