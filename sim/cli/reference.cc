@@ -141,7 +141,7 @@ std::string ReferencePage() {
       "## Schedule actions\n\n"
       "An entry has either `at` (a time) or `on` (`{\"mark\": NAME, \"nth\": N}`), then `do` and "
       "the keys of that action; those in\nparentheses are optional. "
-      "A node is a node ID, `\"$leader\"` or `\"$leader:NAMESPACE\"`.\n"
+      "A node is a node ID (`3` or `\"n3\"`), `\"$leader\"` or `\"$leader:NAMESPACE\"`.\n"
       "With `off`, that share of runs omits the entry. Such an entry may name a node that only "
       "some runs have; the others\n"
       "omit it.\n\n",

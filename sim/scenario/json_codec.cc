@@ -1,6 +1,7 @@
 #include "sim/scenario/json_codec.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "sim/scenario/draw.h"
 
@@ -44,6 +45,18 @@ void JsonInput::EachMember(
 std::int64_t JsonInput::Number(Unit unit) const {
   const absl::StatusOr<std::int64_t> value = ParseScalar(unit, json);
   return Check(value.ok(), std::string(value.status().message())) ? *value : 0;
+}
+
+std::int64_t JsonInput::NumberOrName(char prefix) const {
+  if (json.kind == JsonKind::kNumber) return Number(Unit::kCount);
+  std::uint32_t number = 0;
+  const char* const end = json.text.data() + json.text.size();
+  if (json.text.starts_with(prefix)) {
+    const auto parsed = std::from_chars(json.text.data() + 1, end, number);
+    if (parsed.ec == std::errc() && parsed.ptr == end) return number;
+  }
+  Fail(prefix == 'n' ? R"(must be a node, like 3 or "n3")" : R"(must be a client, like 0 or "c0")");
+  return 0;
 }
 
 std::int64_t JsonInput::Probability() const {

@@ -58,6 +58,8 @@ struct JsonInput {
     return Check(json.kind == JsonKind::kBool, "must be true or false") && json.flag;
   }
   std::int64_t Number(Unit unit) const;
+  // A count, or the name that the output has for it: 3 or "n3".
+  std::int64_t NumberOrName(char prefix) const;
   std::int64_t Probability() const;
   // The position of the value in `words`.
   std::optional<std::size_t> FindWord(WordList words) const;
@@ -200,7 +202,8 @@ class JsonCodec {
 
   // Returns 0 after an error.
   static std::int64_t ParseNumber(const JsonInput& in, const NumberFormat& format) {
-    const std::int64_t value = in.Number(format.unit);
+    const std::int64_t value =
+        format.prefix != 0 ? in.NumberOrName(format.prefix) : in.Number(format.unit);
     if (value >= format.low && value <= format.high) return value;
     in.Fail(Dialect::OutOfRange(value, format));
     return 0;

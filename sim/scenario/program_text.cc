@@ -58,7 +58,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   }
 
   void Fields(MaybeConst<ProgramFault> auto& self, auto& field) {
-    field("client", self.client, kRequired, AsCount(0, last_target_));
+    field("client", self.client, kRequired, AsClient(last_target_));
     field("command", self.command, kOptional);
     field("nth", self.nth, kRequired, AsCount());
     field("do", self.kind, kRequired);
@@ -88,7 +88,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     field("at_ns", self.at_ns, kOptional, kAsNanoseconds);
     field("ended_ns", self.ended_ns, kOptional, kAsNanoseconds);
     field("after", self.after, kOptional, AsCount());
-    field("node", self.node, kOptional, AsCount());
+    field("node", self.node, kOptional, AsNode());
     field("group", self.group, kOptional, AsCount());
     field("timeout_ns", self.timeout_ns, OmitIf(self.timeout_ns == ProgramStep::kNoTimeout),
           kAsNanoseconds);

@@ -33,12 +33,17 @@ struct NumberFormat {
   Unit unit;
   std::int64_t low;
   std::int64_t high;
+  char prefix = 0;  // if set, a name such as "n3" may stand for its number
 };
 inline constexpr std::int64_t kDayNs = 24 * 3'600'000'000'000;
 constexpr NumberFormat AsDuration(std::int64_t low = 0) { return {Unit::kDuration, low, kDayNs}; }
 constexpr NumberFormat AsCount(std::int64_t low = 0, std::int64_t high = 1'000'000'000) {
   return {Unit::kCount, low, high};
 }
+constexpr NumberFormat AsNode(std::int64_t low = 0, std::int64_t high = 1'000'000'000) {
+  return {Unit::kCount, low, high, 'n'};
+}
+constexpr NumberFormat AsClient(std::int64_t high) { return {Unit::kCount, 0, high, 'c'}; }
 
 // For a `Fields` outside its record: readers pass a `Record`, and writers a const one.
 template <class T, class Record>

@@ -117,8 +117,7 @@ class EntryCodec : public JsonCodec<EntryCodec> {
   }
 
   void Parse(const JsonInput& in, NodeId& node) {
-    in.Check(in.json.kind == JsonKind::kNumber, "must be a node ID");
-    const std::int64_t id = in.Number(Unit::kCount);
+    const std::int64_t id = in.NumberOrName('n');
     if (id < 1 || id > scope_.fewest_nodes) {
       return in.Fail(
           Cat("node ", id, " of ", scope_.fewest_nodes,
@@ -130,10 +129,11 @@ class EntryCodec : public JsonCodec<EntryCodec> {
   std::string Print(NodeId node) { return Cat(node.value()); }
 
   void Parse(const JsonInput& in, NodeRef& node) {
-    if (in.json.kind != JsonKind::kText) return Parse(in, node.emplace<NodeId>());
+    if (in.json.kind != JsonKind::kText || in.json.text.starts_with('n'))
+      return Parse(in, node.emplace<NodeId>());
     const std::string text = in.json.text == "$leader" ? "$leader:default" : in.json.text;
     if (!text.starts_with("$leader:"))
-      return in.Fail(R"(must be a node ID, "$leader" or "$leader:<namespace>")");
+      return in.Fail(R"(must be a node, like 3 or "n3", "$leader" or "$leader:<namespace>")");
     node = LeaderOf{KnownNamespace(in, text.substr(text.find(':') + 1))};
   }
   std::string Print(const NodeRef& node) {

@@ -54,9 +54,9 @@ struct KeyCollector {
     } else if constexpr (std::is_enum_v<T>) {
       return Cat(R"({"enum":[)", ListWords(JsonWords(T()), "\"", ","), "]}");
     } else if constexpr (std::same_as<T, NodeId>) {
-      return SchemaOfNumber(AsCount(1));
+      return R"({"type":["integer","string"],"minimum":1,"pattern":"^n[1-9]$"})";
     } else if constexpr (std::same_as<T, NodeRef>) {
-      return R"({"anyOf":[{"type":"integer","minimum":1},{"type":"string","pattern":"^\\$leader(:.+)?$"}]})";
+      return R"re({"type":["integer","string"],"minimum":1,"pattern":"^(n[1-9]|\\$leader(:.+)?)$"})re";
     } else if constexpr (std::same_as<T, LinkName>) {
       return R"({"type":"string","pattern":"^(n[1-9]|c[0-9]+)>(n[1-9]|c[0-9]+)$"})";
     } else if constexpr (kIsA<T, std::optional>) {

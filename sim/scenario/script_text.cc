@@ -149,7 +149,7 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
   // ---- nodes and links
 
   void Parse(const JsonInput& in, NodeId& node) {
-    const std::int64_t id = ParseNumber(in, kAsAmount);
+    const std::int64_t id = ParseNumber(in, AsNode());
     if (id < 1 || id > scope_.fewest_nodes)
       return in.Fail(Cat("node ", id, " of ", scope_.fewest_nodes));
     node = NodeId(static_cast<std::uint32_t>(id));
@@ -287,7 +287,7 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
   static void OperationFields(auto& self, auto& field, const auto& body) {
     field("at", self.at_ns, kAlwaysWritten, AsDuration());
     field("serving", self.serving, kOptional);
-    field("client", self.client, kAlwaysWritten, AsCount(0, kMaxScriptClients - 1));
+    field("client", self.client, kAlwaysWritten, AsClient(kMaxScriptClients - 1));
     field("node", self.node, kRequired);
     field("namespace", self.name_space, kOptional, AsNamespace{});
     body();

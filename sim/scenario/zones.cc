@@ -73,7 +73,7 @@ class ZoneReader : public JsonCodec<ZoneReader> {
   void ReadNodes(const JsonInput& in, ZoneConfig& zone) {
     in.Check(in.json.kind == JsonKind::kArray, "must be a list of nodes");
     in.EachItem([&](const JsonInput& item) {
-      const NodeId node(static_cast<std::uint32_t>(ParseNumber(item, AsCount(1, nodes_))));
+      const NodeId node(static_cast<std::uint32_t>(ParseNumber(item, AsNode(1, nodes_))));
       item.Check(!IsPlaced(node), Cat("node ", node.value(), " is already in a zone"));
       zone.nodes.push_back(node);
     });
@@ -157,7 +157,7 @@ absl::StatusOr<std::vector<ZoneConfig>> ReadZones(const Json& json, std::int64_t
 std::string ZonesSchema() {
   return R"({"type":"array","minItems":1,"maxItems":9,"items":{"type":"object","additionalProperties":false,)"
          R"("required":["name"],"properties":{"name":{"type":"string","pattern":"^[a-z0-9_-]{1,64}$"},)"
-         R"("nodes":{"type":"array","items":{"type":"integer","minimum":1}},)"
+         R"("nodes":{"type":"array","items":{"type":["integer","string"],"minimum":1,"pattern":"^n[1-9]$"}},)"
          R"("clients":{"type":"integer","minimum":0,"maximum":1000},)"
          R"("latency":{"type":"object","additionalProperties":{"type":"string"}}}}})";
 }

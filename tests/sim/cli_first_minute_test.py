@@ -5,6 +5,7 @@ usage: cli_first_minute_test.py QUORATE_SIM
 """
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -62,6 +63,22 @@ class FirstMinuteTest(unittest.TestCase):
         for change in ({'schedule': honest}, {'checks': {}}):
             (self.directory / 'changed.json').write_text(json.dumps(scenario | change))
             self.simulate('run changed.json --seeds 5 --first-seed 1')
+
+    def test_nodes_and_clients_may_have_the_names_of_the_output(self) -> None:
+        named = json.dumps({
+            'format': 1, 'about': 'Names.', 'time': {'horizon': '3s'},
+            'zones': [{'name': 'a', 'nodes': ['n1', 'n2'], 'clients': 2, 'latency': {'b': '5ms'}}, {'name': 'b', 'nodes': ['n3']}],
+            'schedule': [{'at': '1s', 'do': 'crash', 'node': 'n3', 'for': '500ms'},
+                         {'at': '2s', 'do': 'partition', 'groups': [['n1'], ['n2', 'n3']], 'for': '500ms'}]})
+        (self.directory / 'named.json').write_text(named)
+        (self.directory / 'numbered.json').write_text(re.sub(r'"n(\d)"', r'\1', named))
+        digest = self.simulate('replay numbered.json --seed 1 --digest')
+        self.assertEqual(self.simulate('replay named.json --seed 1 --digest'), digest)
+        resolved = self.simulate('resolve numbered.json --seed 1', max_lines=100_000)
+        renamed = re.sub(r'"((n)ode|(c)lient)": ?(\d+)', r'"\1": "\2\3\4"', resolved)
+        self.assertRegex(renamed, r'"client": "c1", "node": "n\d"')
+        (self.directory / 'renamed.json').write_text(renamed)
+        self.assertEqual(self.simulate('replay renamed.json --digest'), digest)
 
     def test_fifty_clients_on_ten_keys_are_decided(self) -> None:
         (self.directory / 'busy.json').write_text(json.dumps({

@@ -58,6 +58,9 @@ bool FitsWord(const json& schema, const std::string& word, const json& bound, co
   if (word == "$ref") {
     return Fits(Schema().at(json::json_pointer(bound.get<std::string>().substr(1))), value);
   }
+  if (word == "type" && bound.is_array())
+    return std::any_of(bound.begin(), bound.end(),
+                       [&](const json& one) { return FitsType(one, value); });
   if (word == "type") return FitsType(bound, value);
   if (word == "const") return value == bound;
   if (word == "enum") return std::find(bound.begin(), bound.end(), value) != bound.end();
