@@ -19,6 +19,22 @@ constexpr std::uint64_t kDefaultExploredRuns = 1'000;
 constexpr std::uint64_t kMaxExploredRuns = 100'000'000;
 constexpr std::uint64_t kNotEmpty = 1;
 
+// Options whose spelling suggests no other, or the wrong one. A row applies if the subcommand has `meant`.
+struct MistakenOption {
+  std::string_view typed;
+  std::string_view meant;
+  std::string_view hint = {};
+};
+constexpr MistakenOption kMistakenOptions[] = {
+    {"--seed", "--first-seed", " To repeat one run, use replay FILE --seed N"},
+    {"--seeds", "--seed", " For several runs, use run FILE --seeds N"},
+    {"--first-seed", "--seed"},
+    {"--runs", "--seeds"},
+    {"--jobs", "-j"},
+    {"--out", "--to"},
+    {"--deadline", "--time-limit"},
+    {"--time-limit", "--deadline"}};
+
 absl::Status Wrong(std::string why) { return absl::InvalidArgumentError(why); }
 
 // The rules that all subcommands share. An option may be given once, and one that is not in the table is an error.
@@ -75,9 +91,13 @@ class SubcommandReader {
   void RefuseOption(const std::string& option) {
     std::vector<std::string> known(table_.size());
     std::ranges::transform(table_, known.begin(), &OptionSpec::name);
-    const std::string nearest = NearestOf(option, known, 4);
-    parser_.Fail(name_, Cat("unknown option ", option,
-                            nearest.empty() ? "" : Cat("; did you mean ", nearest, "?")));
+    const std::string nearest = NearestOf(option, known, 3);
+    std::string advice = nearest.empty() ? "" : Cat("; did you mean ", nearest, "?");
+    for (const auto& [typed, meant, hint] : kMistakenOptions) {
+      if (typed == option && std::ranges::count(known, meant) > 0)
+        advice = Cat("; did you mean ", meant, "?", hint);
+    }
+    parser_.Fail(name_, Cat("unknown option ", option, advice));
   }
 
   template <class T>

@@ -67,7 +67,9 @@ refuses() {
   [ "$(wc -l <err)" -eq 1 ] || fail "$1: told in one line"
 }
 refuses 'unknown verb, nearly one' replya; says err 'did you mean "replay"?'
-refuses 'unknown option, nearly one' run scenarios --seed 5; says err 'did you mean --seeds?'
+refuses 'unknown option, nearly one' run scenarios --sedes 5; says err 'did you mean --seeds?'
+refuses 'an option of replay' run scenarios --seed 5; says err 'did you mean --first-seed? To repeat one run, use replay'
+refuses 'an option of run' replay scenarios/one.json --seeds 5; says err 'did you mean --seed? For several runs, use run'
 refuses 'seeds: negative' run scenarios --seeds -5; says err '--seeds: "-5" is not a number'
 refuses 'seeds: none' run scenarios --seeds 0; says err 'must be at least 1'
 refuses 'seeds: too many' run scenarios --seeds 99999999999999999999; says err 'is more than 18446744073709551615'
