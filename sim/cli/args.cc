@@ -61,14 +61,17 @@ class SubcommandReader {
     return parser_.rest();
   }
 
-  // The same with the options that select one simulation. Returns its path, or "" for an example.
-  std::string ReadOneRun(std::uint64_t& seed, Ablation& ablation) {
+  // The same with the options that select one simulation.
+  void ReadOneRun(OneRunArgs& args) {
     AddAblation();
-    Add({{"--seed", &seed}, {"--variation", &variation_}});
+    Add({{"--seed", &args.seed},
+         {"--example", &args.example, kNotEmpty},
+         {"--variation", &variation_}});
     const std::vector<std::string>& paths = Read();
     Require(paths.size() == (Has("--example") ? 0 : 1), name_, "needs one scenario");
-    StoreAblation(ablation);
-    return paths.empty() ? "" : paths[0];
+    StoreAblation(args.ablation);
+    args.announces_seed = !Has("--seed") && !Has("--quiet") && !Has("-q");
+    if (!paths.empty()) args.path = paths[0];
   }
 
   void StoreAblation(Ablation& ablation) {
@@ -215,15 +218,14 @@ RunArgs ParseTest(SubcommandReader& in) {
 ReplayArgs ParseReplay(SubcommandReader& in) {
   ReplayArgs args;
   std::string digest;
-  in.Add({{"--example", &args.example, kNotEmpty},
-          {"--verify", &digest},
+  in.Add({{"--verify", &digest},
           {"--history", &args.history},
           {"--test", &args.test},
           {"--trace", &args.trace},
           {"--digest", &args.digest_only},
           {"--strict", &args.strict},
           {"--verbose", &args.verbose}});
-  args.path = in.ReadOneRun(args.seed, args.ablation);
+  in.ReadOneRun(args);
   if (!in.Has("--verify")) return args;
   const char* const end = digest.data() + digest.size();
   const auto parsed = std::from_chars(digest.data(), end, args.verify.emplace().value, 16);
@@ -234,8 +236,8 @@ ReplayArgs ParseReplay(SubcommandReader& in) {
 
 ReportArgs ParseReport(SubcommandReader& in) {
   ReportArgs args;
-  in.Add({{"--example", &args.example, kNotEmpty}, {"--html", &args.html, kNotEmpty}});
-  args.path = in.ReadOneRun(args.seed, args.ablation);
+  in.Add({{"--html", &args.html, kNotEmpty}});
+  in.ReadOneRun(args);
   in.Require(in.Has("--html"), "report", "needs --html FILE, the page to write");
   return args;
 }
@@ -243,13 +245,12 @@ ReportArgs ParseReport(SubcommandReader& in) {
 WhyArgs ParseWhy(SubcommandReader& in) {
   constexpr std::uint64_t kMaxBranches = 100'000;
   WhyArgs args;
-  in.Add({{"--example", &args.example, kNotEmpty},
-          {"-j", &args.jobs, 1, kMostJobs},
+  in.Add({{"-j", &args.jobs, 1, kMostJobs},
           {"--branches", &args.branches, 1, kMaxBranches},
           {"--deadline", &args.deadline_s, 1, kYearInSeconds},
           {"--html", &args.html, kNotEmpty},
           {"--json", &args.json, kNotEmpty}});
-  args.path = in.ReadOneRun(args.seed, args.ablation);
+  in.ReadOneRun(args);
   in.RequireTwoFiles("--json, --html", args.json, args.html);
   return args;
 }
@@ -271,7 +272,7 @@ ShrinkArgs ParseShrink(SubcommandReader& in) {
           {"--html", &args.html, kNotEmpty},
           {"--quiet", &args.quiet},
           {"-q", &args.quiet}});
-  args.path = in.ReadOneRun(args.seed, args.ablation);
+  in.ReadOneRun(args);
   in.RequireTwoFiles("--to, --html", args.to, args.html);
   return args;
 }
@@ -279,7 +280,7 @@ ShrinkArgs ParseShrink(SubcommandReader& in) {
 ResolveArgs ParseResolve(SubcommandReader& in) {
   ResolveArgs args;
   in.Add({{"--to", &args.to, kNotEmpty}});
-  args.path = in.ReadOneRun(args.seed, args.ablation);
+  in.ReadOneRun(args);
   return args;
 }
 

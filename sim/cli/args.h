@@ -47,56 +47,46 @@ struct RunArgs {
   bool verbose = false;
   bool quiet = false;
 };
-struct ReplayArgs {
+// What selects one simulation.
+struct OneRunArgs {
   std::string path;
   std::string example;  // a bundled scenario instead
   std::uint64_t seed = 1;
+  bool announces_seed = false;  // it is the default
+  Ablation ablation;
+};
+struct ReplayArgs : OneRunArgs {
   std::optional<Digest> verify;
   std::string history;  // files to write; empty = none
   std::string test;
-  Ablation ablation;
   bool trace = false;
   bool digest_only = false;
   bool strict = false;
   bool verbose = false;
 };
-struct ReportArgs {
-  std::string path;
-  std::string example;  // a bundled scenario instead
-  std::uint64_t seed = 1;
+struct ReportArgs : OneRunArgs {
   std::string html;
-  Ablation ablation;
 };
-struct WhyArgs {
-  std::string path;
-  std::string example;  // a bundled scenario instead
-  std::uint64_t seed = 1;
+struct WhyArgs : OneRunArgs {
   std::uint64_t jobs = 0;      // 0 = one a core
   std::uint64_t branches = 0;  // at each point; 0 = by the length of the run
   std::uint64_t deadline_s = 60;
   std::string html;  // files to write; empty = none
   std::string json;
-  Ablation ablation;
 };
 struct InitArgs {
   std::string path;  // empty: the example's name with ".json", here
   std::string example = "starter";
 };
-struct ShrinkArgs {
-  std::string path;
-  std::uint64_t seed = 1;
-  std::uint64_t jobs = 0;  // 0 = one a core
+struct ShrinkArgs : OneRunArgs {
+  std::uint64_t jobs = 0;     // 0 = one a core
   std::uint64_t deadline_s = 60;
   std::string to;    // file to write; empty: the scenario's name with ".shrunk.json", here
   std::string html;  // empty: beside it
-  Ablation ablation;
   bool quiet = false;
 };
-struct ResolveArgs {
-  std::string path;
-  std::uint64_t seed = 1;
+struct ResolveArgs : OneRunArgs {
   std::string to;  // file to write; empty: standard output
-  Ablation ablation;
 };
 struct CheckArgs {
   std::vector<std::string> paths;

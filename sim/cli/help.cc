@@ -159,6 +159,7 @@ why failures/safety-I-6/shrunk.json)"},
 faults, simpler settings and rounder times. Writes it as a resolved scenario, which needs no seed, and prints its
 failure report.
 
+  --example NAME    run a bundled example instead of FILE
   --seed N          the failing seed (default 1); a resolved scenario needs none
   --deadline S      stop after S seconds of real time with the best result so far (default 60)
   -j N              worker processes (default: one per core)
@@ -175,6 +176,7 @@ shrink failures/safety-I-6/resolved.json --deadline 600 --to scenarios/regress/l
      R"(Runs one simulation and writes it as a scenario with every random choice fixed: each operation, each fault, and each
 frame or disk operation that deviated from the usual. The result gives the same digest with any seed.
 
+  --example NAME    run a bundled example instead of FILE
   --seed N          the seed (default 1)
   --to FILE         output file (default: standard output)
   --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay)",

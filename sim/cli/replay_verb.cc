@@ -31,8 +31,7 @@ std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const R
 }  // namespace
 
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario =
-      LoadForOneRun(args.path, args.example, args.ablation, world, {args.history, args.test});
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.history, args.test});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   RunSettings settings;
   settings.trace = args.trace;
@@ -82,8 +81,7 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario =
-      LoadForOneRun(args.path, args.example, args.ablation, world, {args.html});
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.html});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   absl::Status status = CheckWritable(args.html);
   if (!status.ok()) return Refuse(std::string(status.message()));

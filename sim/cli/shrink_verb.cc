@@ -8,6 +8,7 @@
 #include "sim/cli/record.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shrink.h"
+#include "sim/cli/single_run.h"
 #include "sim/cli/story.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
@@ -46,17 +47,15 @@ ExitCode CodeOfStatus(const absl::Status& status) {
 }  // namespace
 
 ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
-  absl::StatusOr<Scenario> scenario = LoadScenario(args.path);
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
-  const absl::Status ablated = Ablate(args.ablation, *scenario);
-  if (!ablated.ok()) return Refuse(std::string(ablated.message()));
   if (scenario->script && scenario->script->programs.clients > 0)
     return Refuse(Cat(args.path, ": shrinking it needs its programs; give it to `", world.program,
                       " test` with them"));
   const std::string to =
       args.to.empty() ? Cat(FileNameOf(scenario->name), ".shrunk.json") : args.to;
   const std::string page = args.html.empty() ? PageBeside(to) : args.html;
-  for (const absl::Status& usable : {CheckWritable(to), CheckApart({args.path}, {page}),
+  for (const absl::Status& usable : {CheckWritable(to), CheckApart({scenario->file}, {page}),
                                      page.empty() ? absl::OkStatus() : CheckWritable(page)}) {
     if (!usable.ok()) return Refuse(std::string(usable.message()));
   }
@@ -88,10 +87,8 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
 }
 
 ExitCode Resolve(const ResolveArgs& args, const CliWorld& world) {
-  absl::StatusOr<Scenario> scenario = LoadScenario(args.path);
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
-  const absl::Status ablated = Ablate(args.ablation, *scenario);
-  if (!ablated.ok()) return Refuse(std::string(ablated.message()));
   RunSettings settings;
   settings.resolve = true;
   const RunResult result =

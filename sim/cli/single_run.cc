@@ -1,5 +1,7 @@
 #include "sim/cli/single_run.h"
 
+#include <cstdio>
+
 #include "sim/cli/bundled.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/record.h"
@@ -16,16 +18,19 @@ ExitCode CodeOfRun(const RunResult& result) {
                                                               : ExitCode::kSafety;
 }
 
-absl::StatusOr<Scenario> LoadForOneRun(const std::string& file, const std::string& example,
-                                       const Ablation& ablation, const CliWorld& world,
+absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& world,
                                        const std::vector<std::string>& outputs) {
-  const absl::StatusOr<std::string> path = example.empty() ? file : ExamplePath(world, example);
+  const absl::StatusOr<std::string> path =
+      args.example.empty() ? args.path : ExamplePath(world, args.example);
   if (!path.ok()) return path.status();
   absl::StatusOr<Scenario> scenario = LoadScenario(*path);
   if (!scenario.ok()) return scenario;
-  absl::Status status = Ablate(ablation, *scenario);
+  absl::Status status = Ablate(args.ablation, *scenario);
   if (status.ok()) status = CheckApart({*path}, outputs);
-  return status.ok() ? std::move(scenario) : status;
+  if (!status.ok()) return status;
+  if (args.announces_seed && !scenario->script)
+    std::fputs("quorate-sim: using the default seed, 1; --seed N chooses another\n", stderr);
+  return scenario;
 }
 
 std::string ScenarioLine(const Scenario& scenario, std::uint64_t seed) {

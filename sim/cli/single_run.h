@@ -10,9 +10,8 @@
 
 namespace quorate::sim {
 
-// Loads `example`, or else `file`, which must not be one of `outputs`.
-absl::StatusOr<Scenario> LoadForOneRun(const std::string& file, const std::string& example,
-                                       const Ablation& ablation, const CliWorld& world,
+// Loads the example or the file, which must not be one of `outputs`.
+absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& world,
                                        const std::vector<std::string>& outputs);
 std::string ScenarioLine(const Scenario& scenario, std::uint64_t seed);
 ExitCode CodeOfRun(const RunResult& result);

@@ -134,8 +134,7 @@ ExitCode Why(const WhyArgs& args, const CliWorld& world) {
   using std::chrono::steady_clock;
   const steady_clock::time_point deadline =
       steady_clock::now() + std::chrono::seconds(args.deadline_s);
-  const absl::StatusOr<Scenario> scenario =
-      LoadForOneRun(args.path, args.example, args.ablation, world, {args.html, args.json});
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.html, args.json});
   absl::Status status = scenario.status();
   for (const std::string& output : {args.html, args.json}) {
     if (!output.empty()) status.Update(CheckWritable(output));

@@ -64,6 +64,11 @@ class FirstMinuteTest(unittest.TestCase):
             (self.directory / 'changed.json').write_text(json.dumps(scenario | change))
             self.simulate('run changed.json --seeds 5 --first-seed 1')
 
+    def test_replay_announces_a_seed_that_it_chose(self) -> None:
+        self.assertIn('using the default seed, 1', self.simulate('replay --example starter'))
+        self.assertNotIn('default seed', self.simulate('resolve --example starter --seed 1 --to resolved.json'))
+        self.assertNotIn('default seed', self.simulate('replay resolved.json'))
+
     def test_nodes_and_clients_may_have_the_names_of_the_output(self) -> None:
         named = json.dumps({
             'format': 1, 'about': 'Names.', 'time': {'horizon': '3s'},

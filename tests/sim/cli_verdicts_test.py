@@ -143,7 +143,7 @@ class VerdictsTest(unittest.TestCase):
                              {'at': '5s', 'do': 'isolate', 'zone': 'far', 'for': '1s'}])
         self.assertEqual(self.report(seeds=1)['operations']['members_changed'], 1)
         self.simulate('resolve s.json --to resolved.json')
-        self.assertEqual(self.simulate('replay resolved.json --seed 9 --digest'), self.simulate('replay s.json --digest'))
+        self.assertEqual(self.simulate('replay resolved.json --seed 9 --digest'), self.simulate('replay s.json --seed 1 --digest'))
 
     def test_shards_merge_to_the_figures_warnings_and_bounds_of_the_whole(self):
         self.write(process={'crash': {'mtbf': '1h'}}, checks={'clients': {'default': {'p99': '1us'}}})
@@ -157,7 +157,7 @@ class VerdictsTest(unittest.TestCase):
         self.write()
         (self.directory / 'c.json').write_text(
             '// First.\r\n{"format": 1, /* "x":\n1, */ "about": "No // comment /*", // "y"\n"time": {"horizon": "5s"}} // Last.')
-        self.assertEqual(self.simulate('replay c.json --digest'), self.simulate('replay s.json --digest'))
+        self.assertEqual(self.simulate('replay c.json --seed 1 --digest'), self.simulate('replay s.json --seed 1 --digest'))
         self.assertIn('No // comment /*', self.simulate('resolve c.json'))
 
     def test_junit_creates_its_directory(self):
