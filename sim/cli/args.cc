@@ -267,12 +267,14 @@ InitArgs ParseInit(SubcommandReader& in) {
 ShrinkArgs ParseShrink(SubcommandReader& in) {
   ShrinkArgs args;
   in.Add({{"-j", &args.jobs, 1, kMostJobs},
+          {"--work", &args.work_s, 1, kYearInSeconds},
           {"--deadline", &args.deadline_s, 1, kYearInSeconds},
           {"--to", &args.to, kNotEmpty},
           {"--html", &args.html, kNotEmpty},
           {"--quiet", &args.quiet},
           {"-q", &args.quiet}});
   in.ReadOneRun(args);
+  if (in.Has("--deadline") && !in.Has("--work")) args.work_s = args.deadline_s;
   in.RequireTwoFiles("--to, --html", args.to, args.html);
   return args;
 }

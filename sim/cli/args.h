@@ -37,7 +37,7 @@ struct RunArgs {
   std::string out;                  // folder for what a failure leaves
   std::uint64_t time_limit_s = 0;   // of the whole; 0 = none; a year at most
   std::uint64_t run_limit_s = 600;  // of one simulation
-  std::uint64_t shrink_s = 30;      // for the first failure of each kind; 0 = as it is
+  std::uint64_t shrink_s = 30;      // of work, for the first failure of each kind; 0 = as it is
   Ablation ablation;
   ProgramCommands programs;  // of `test`
   bool fail_fast = false;
@@ -80,7 +80,8 @@ struct InitArgs {
 };
 struct ShrinkArgs : OneRunArgs {
   std::uint64_t jobs = 0;     // 0 = one a core
-  std::uint64_t deadline_s = 60;
+  std::uint64_t work_s = 60;  // see ShrinkTask
+  std::uint64_t deadline_s = 0;
   std::string to;    // file to write; empty: the scenario's name with ".shrunk.json", here
   std::string html;  // empty: beside it
   bool quiet = false;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <limits>
 #include <sstream>
 #include <string_view>
 #include <utility>
@@ -25,10 +26,13 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::uint64_t kMostElsewhere = 2'000;  // variants
-constexpr std::uint64_t kFewEvents = 300;        // so small that looking further is not worth it
-constexpr milliseconds kCandidateLimit(20'000);  // that one candidate may take
-constexpr milliseconds kLastLook(1'000);         // that there is for the smallest run, at least
+constexpr std::uint64_t kMostElsewhere = 2'000;   // variants
+constexpr std::uint64_t kFewEvents = 300;         // so small that looking further is not worth it
+constexpr std::uint64_t kWorkPerSecond = 60'000;  // events
+constexpr std::uint64_t kAnyWork = std::numeric_limits<std::uint64_t>::max();
+constexpr int kMaxSlowdown = 30;           // of a busy machine
+constexpr std::uint64_t kHangSeconds = 5;  // a candidate gets at least this much real time
+constexpr milliseconds kLastLook(1'000);   // that there is for the smallest run, at least
 constexpr const char* kLastFiles[] = {"shrunk.trace.txt", "shrunk.history.jsonl",
                                       "shrunk.engine_case.cc"};
 
@@ -64,16 +68,24 @@ Failure FailureOf(const RunResult& result) {
   return {result.events, result.virtual_ns, *result.violation};
 }
 
+// Events do not measure the work of programs, and a stuck one takes its whole timeout in every run.
+std::chrono::seconds DeadlineOf(const ShrinkTask& task) {
+  if (task.deadline_s > 0) return std::chrono::seconds(task.deadline_s);
+  return std::chrono::seconds(task.work_s + kHangSeconds) *
+         (task.scenario.programs.has_programs() ? 4 : kMaxSlowdown);
+}
+
 }  // namespace
 
 Candidates::Candidates(const ShrinkTask& task, const CliWorld& world)
     : task_(task),
       world_(world),
+      max_work_(task.work_s * kWorkPerSecond),
       start_(Clock::now()),
-      deadline_(std::chrono::seconds(task.deadline_s)),
+      deadline_(DeadlineOf(task)),
       search_until_(deadline_ - std::min(deadline_ / 5, milliseconds(5'000))),
       look_until_(deadline_ - std::min(deadline_ / 10, milliseconds(2'000))),
-      candidate_limit_(kCandidateLimit) {
+      candidate_limit_(deadline_) {
   progress_.pass = "original run";
 }
 
@@ -81,7 +93,7 @@ milliseconds Candidates::Spent() const {
   return std::chrono::duration_cast<milliseconds>(Clock::now() - start_);
 }
 
-bool Candidates::OutOfTime() const { return Interrupted() || Spent() >= search_until_; }
+bool Candidates::IsCutShort() const { return Interrupted() || Spent() >= search_until_; }
 
 PoolLimits Candidates::Until(milliseconds end, std::uint64_t most_jobs) const {
   PoolLimits limits;
@@ -91,9 +103,17 @@ PoolLimits Candidates::Until(milliseconds end, std::uint64_t most_jobs) const {
   return limits;
 }
 
+// Starting a cluster takes as long as some events do, and starting programs far longer.
+std::uint64_t Candidates::WorkOf(const RunRecord& record) const {
+  if (record.end == RunEnd::kOutOfTime) return kHangSeconds * kWorkPerSecond;
+  const bool has_programs = task_.scenario.programs.has_programs();
+  return record.result.events + (has_programs ? kWorkPerSecond / 20 : kFewEvents);
+}
+
 // A pool that cannot work finds nothing: what there is stays.
-std::uint64_t Candidates::RunThem(std::uint64_t count, const PoolLimits& limits, PoolWork work) {
-  if (count == 0 || *limits.time_limit <= milliseconds(0)) return 0;
+void Candidates::RunThem(std::uint64_t count, const PoolLimits& limits, std::uint64_t max_work,
+                         PoolWork work) {
+  if (count == 0 || work_ >= max_work || *limits.time_limit <= milliseconds(0)) return;
   TaskList tasks;
   tasks.count = count;
   tasks.at = [](std::uint64_t place) { return Task{place, 0, 0}; };
@@ -101,19 +121,20 @@ std::uint64_t Candidates::RunThem(std::uint64_t count, const PoolLimits& limits,
   work.deliver = [&](const RunRecord& record) {
     ++runs_;
     ++progress_.tried;
-    return deliver(record);
+    work_ += WorkOf(record);
+    return deliver(record) == Continue::kYes && work_ < max_work ? Continue::kYes : Continue::kNo;
   };
   work.progress = [this](std::uint64_t) { Show(false); };
   Show(false);
-  return RunAll(tasks, limits, work).value_or(0);
+  RunAll(tasks, limits, work).IgnoreError();
 }
 
 absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config,
                                                          std::uint64_t seed,
                                                          const PoolLimits& limits) {
   absl::StatusOr<Resolved> resolved = absl::DeadlineExceededError(
-      Cat(task_.scenario.file, ": seed ", task_.seed, " did not end within ", task_.deadline_s,
-          " s: there was no time to shrink it"));
+      Cat(task_.scenario.file, ": seed ", task_.seed, " did not end within ",
+          deadline_.count() / 1'000, " s: there was no time to shrink it"));
   std::string text;
   PoolWork work;
   work.run = [&](const Task&) {
@@ -153,7 +174,7 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
     resolved = std::move(found);
     return Continue::kNo;
   };
-  RunThem(1, limits, std::move(work));
+  RunThem(1, limits, kAnyWork, std::move(work));
   if (!resolved.ok()) {
     if (!Interrupted() || !absl::IsDeadlineExceeded(resolved.status())) return resolved;
     return absl::CancelledError("interrupted before anything was shrunk");
@@ -180,7 +201,6 @@ absl::StatusOr<RunConfig> Candidates::AsWritten(const RunConfig& config) const {
 
 absl::StatusOr<Candidates::Resolved> Candidates::First() {
   const milliseconds before = Spent();
-  candidate_limit_ = deadline_;
   const absl::StatusOr<RunConfig> config =
       task_.recording.empty() ? Draw(task_.scenario, task_.seed) : ReadResolved(task_.recording);
   if (!config.ok()) return config.status();
@@ -189,8 +209,8 @@ absl::StatusOr<Candidates::Resolved> Candidates::First() {
   // None is larger than this one; what takes far longer goes in circles.
   // A replay does not show how long programs take.
   if (task_.recording.empty())
-    candidate_limit_ = std::min(5 * (Spent() - before) + milliseconds(1'000),
-                                std::max(kCandidateLimit, 2 * (Spent() - before)));
+    candidate_limit_ = std::chrono::seconds(kHangSeconds) + kMaxSlowdown * (Spent() - before);
+  work_ = 0;
   wanted_ = first->fingerprint;
   progress_.size = SizeOf(first->config, first->failure.events);
   sized_ = true;
@@ -217,7 +237,7 @@ std::optional<std::uint64_t> Candidates::LookElsewhere(const RunSize& before) {
     return least < kFewEvents ? Continue::kNo : Continue::kYes;
   };
   progress_.pass = "other seeds";
-  RunThem(kMostElsewhere, Until(std::min(deadline_ / 5, search_until_), task_.jobs),
+  RunThem(kMostElsewhere, Until(std::min(deadline_ / 5, search_until_), task_.jobs), max_work_ / 5,
           std::move(work));
   return best;
 }
@@ -256,14 +276,14 @@ std::optional<Candidates::Resolved> Candidates::OfSimplerScenario(const Resolved
       if (FingerprintOfRun(record.result) == *wanted_) found = record.number;
       return found ? Continue::kNo : Continue::kYes;
     };
-    RunThem(kSeedsPerEdit, Until(deadline_ / 2, kSeedsPerEdit), std::move(work));
+    RunThem(kSeedsPerEdit, Until(deadline_ / 2, kSeedsPerEdit), max_work_ / 2, std::move(work));
     attempt += found.value_or(0);
     return found.has_value();
   };
   progress_.pass = "simplifying the scenario";
   Scenario best = PlanAimedRun(task_.scenario, task_.seed);
   for (const ScenarioEdit& edit : EditsOf(best)) {
-    for (Scenario simpler = best; !OutOfTime() && edit(simpler) && fails(simpler);) best = simpler;
+    for (Scenario simpler = best; !MustStop() && edit(simpler) && fails(simpler);) best = simpler;
   }
   const RunConfig config = draw(best, attempt);
   absl::StatusOr<Resolved> run = Resolve(config, config.seed, Until(search_until_, 1));
@@ -306,7 +326,7 @@ std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>
     if (recorded.ok()) found->epoch_ms = recorded->programs.epoch_ms;
     return Continue::kNo;
   };
-  RunThem(candidates.size(), Until(search_until_, candidates.size()), std::move(work));
+  RunThem(candidates.size(), Until(search_until_, candidates.size()), max_work_, std::move(work));
   if (found) {
     RunConfig smaller = candidates[found->place];
     smaller.script->programs.steps = found->steps;
@@ -332,7 +352,8 @@ std::vector<std::optional<bool>> Candidates::EvaluateAll(
     return Continue::kYes;
   };
   progress_.pass = "finding the needed faults";
-  RunThem(count, Until(look_until_, count), std::move(work));
+  RunThem(count, Until(look_until_, count), std::max(work_, max_work_) + max_work_ / 5,
+          std::move(work));
   return fails;
 }
 
@@ -404,7 +425,7 @@ absl::StatusOr<std::optional<Candidates::Rerun>> Candidates::LookAt(const RunCon
   limits.run_limit = *limits.time_limit;
   // After an interrupt, this run must still finish to write the best result so far.
   limits.heeds_interrupts = !Interrupted();
-  RunThem(1, limits, std::move(work));
+  RunThem(1, limits, kAnyWork, std::move(work));
   if (rerun.ok() && rerun->has_value()) return rerun;
   // The rerun's files are incomplete or describe another run. Keep the original run's page as long
   // as its report is kept.
@@ -440,13 +461,12 @@ void Candidates::Show(bool at_once) {
   const milliseconds pause = terminal ? milliseconds(200) : milliseconds(10'000);
   if (shown_ && !at_once && now - *shown_ < pause) return;
   shown_ = now;
-  std::fprintf(
-      stderr, "%sshrink: %s%s (%s; %s, %lld of %s s)%s", terminal ? "\r" : "",
-      sized_ ? Render(progress_.size).c_str() : "seed ",
-      sized_ ? "" : std::to_string(task_.seed).c_str(), progress_.pass.c_str(),
-      Counted(runs_, "run").c_str(),
-      static_cast<long long>(std::chrono::duration_cast<std::chrono::seconds>(now).count()),
-      std::to_string(task_.deadline_s).c_str(), terminal ? " \x1b[K" : "\n");
+  std::fprintf(stderr, "%sshrink: %s%s (%s; %s, %s%% of the work)%s", terminal ? "\r" : "",
+               sized_ ? Render(progress_.size).c_str() : "seed ",
+               sized_ ? "" : std::to_string(task_.seed).c_str(), progress_.pass.c_str(),
+               Counted(runs_, "run").c_str(),
+               std::to_string(std::min(work_, max_work_) * 100 / max_work_).c_str(),
+               terminal ? " \x1b[K" : "\n");
 }
 
 void Candidates::EndProgress() const {

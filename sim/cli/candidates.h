@@ -1,10 +1,12 @@
-// sim/cli/candidates.h — runs that may fail as a given one did, in worker processes, within a deadline.
+// sim/cli/candidates.h — runs that may fail as a given one did, in worker processes, within a limit of work.
 //
 // Model: everything that is simulated for shrinking is simulated here, none of it in the process that asks: a run that
 //   dies, hangs or takes longer than anybody has time for costs its own worker and nothing else. A run comes back from
 //   its worker as the text of a resolved scenario, and a candidate counts only if its text repeats its failure.
-// Time: real. `deadline_s` from the beginning on: a part of it is kept for looking at what was found; the last look may
-//   take a second more, or `rerun_limit_s`. After an interruption it still gets its second.
+// Work: counted in events, of the runs that are delivered. Those come in order, so the result depends neither on the
+//   machine's speed nor on the number of workers.
+// Time: real time only ends a run that hangs, or a search that exceeds `deadline_s`. A part of that is kept for looking
+//   at what was found; the last look may take a second more, or `rerun_limit_s`. After an interruption it still gets its second.
 // Errors: NotFound: the run does not fail; DeadlineExceeded, Cancelled: it did not end in time.
 #pragma once
 #include <chrono>
@@ -27,8 +29,9 @@ struct ShrinkTask {
   const Scenario& scenario;
   std::uint64_t seed = 0;
   std::uint64_t jobs = 1;
-  std::uint64_t deadline_s = 30;
-  bool quiet = false;    // no progress
+  std::uint64_t work_s = 30;     // in units of the events that one core simulates in about a second
+  std::uint64_t deadline_s = 0;  // of real time; 0: far more than that work takes
+  bool quiet = false;            // no progress
   std::string folder{};  // not empty: where trace, history and engine's case of the smallest go
   std::string page{};    // not empty: where its page goes
   std::uint64_t rerun_limit_s = 0;
@@ -51,16 +54,18 @@ class Candidates {
   // The run that the task names; from then on its fingerprint is the one that counts.
   absl::StatusOr<Resolved> First();
   // The variant (elsewhere.h) that fails in that way after the fewest events, if that is far fewer than `before`;
-  // looked for in a fifth of the time.
+  // looked for in a fifth of the work.
   std::optional<std::uint64_t> LookElsewhere(const RunSize& before);
   // That variant, if there is time.
   std::optional<Resolved> Elsewhere(std::uint64_t nth);
   // A run of a simpler scenario (scenario_edits.h) that fails in the same way, with fewer faults than `start`, which is
-  // the variant `nth` if there is one. Looked for until half of the time is spent. Sets `seed` to that of the run.
+  // the variant `nth` if there is one. Looked for until half of the work is done. Sets `seed` to that of the run.
   std::optional<Resolved> OfSimplerScenario(const Resolved& start, std::optional<std::uint64_t> nth,
                                             std::uint64_t& seed);
 
-  bool OutOfTime() const;
+  bool MustStop() const { return work_ >= max_work_ || IsCutShort(); }
+  // By real time or an interruption, so the result may not repeat.
+  bool IsCutShort() const;
   std::optional<Shrinker::Found> Evaluate(const std::vector<RunConfig>& candidates);
   // Of `count` candidates, whether each fails in that way; nullopt: it was not tried, or did not end.
   std::vector<std::optional<bool>> EvaluateAll(
@@ -91,12 +96,17 @@ class Candidates {
   absl::StatusOr<RunConfig> AsWritten(const RunConfig& config) const;
   absl::StatusOr<RunConfig> ReadResolved(std::string_view text) const;
   RunRecord RerunInWorker(const RunConfig& config, const Conditions& conditions) const;
-  std::uint64_t RunThem(std::uint64_t count, const PoolLimits& limits, PoolWork work);
+  // Stops once `work_` has reached `max_work`.
+  void RunThem(std::uint64_t count, const PoolLimits& limits, std::uint64_t max_work,
+               PoolWork work);
+  std::uint64_t WorkOf(const RunRecord& record) const;
   void Keep(const RunConfig& config, const Failure& failure);
   void Show(bool at_once);
 
   const ShrinkTask& task_;
   const CliWorld& world_;
+  const std::uint64_t max_work_;
+  std::uint64_t work_ = 0;
   const Clock::time_point start_;
   const std::chrono::milliseconds deadline_;
   const std::chrono::milliseconds search_until_;  // then what is left of faults is looked at

@@ -20,8 +20,9 @@ failures. The result does not depend on -j.
   --time-limit S    stop after S seconds of real time, with exit code 124
   --run-limit S     stop a single simulation after S seconds of real time (default 600)
   --json FILE       write the summary as JSON
-  --junit FILE      write every simulation as a JUnit test case; creates the file's directory
-  --shrink S        shrink the first failure of each kind for up to S seconds (default 30; 0 disables it)
+  --junit FILE      write every simulation as a JUnit test case
+  --shrink S        shrink the first failure of each kind with up to S seconds of work (default 30; 0 disables it).
+                    Work is counted in events, so a busy machine takes longer and gives the same result
   --out DIR         write a directory for each kind of failure, with a report (story.txt), its page
                     (report.html), the smallest failing scenario (shrunk.json), traces, histories and test cases
                     (default: quorate-sim-failures, unless --shrink is 0)
@@ -161,7 +162,9 @@ failure report.
 
   --example NAME    run a bundled example instead of FILE
   --seed N          the failing seed (default 1); a resolved scenario needs none
-  --deadline S      stop after S seconds of real time with the best result so far (default 60)
+  --work S          stop after S seconds of work with the best result so far (default 60, or the deadline). Work is
+                    counted in simulated events, so the result depends neither on the machine nor on -j
+  --deadline S      also stop after S seconds of real time (default: about 30 times the work)
   -j N              worker processes (default: one per core)
   --to FILE         output file, which always holds the smallest run so far
                     (default: the scenario's name plus ".shrunk.json", in the current directory)
@@ -171,7 +174,7 @@ failure report.
 
 exit codes: that of the failure; 64 if the simulation does not fail; 124 if it does not end within the deadline.)",
      R"(shrink scenarios/smoke/wide.json --seed 4711
-shrink failures/safety-I-6/resolved.json --deadline 600 --to scenarios/regress/lost_entry.json)"},
+shrink failures/safety-I-6/resolved.json --work 600 --to scenarios/regress/lost_entry.json)"},
     {"resolve", "FILE", "write one simulation as a scenario that needs no seed",
      R"(Runs one simulation and writes it as a scenario with every random choice fixed: each operation, each fault, and each
 frame or disk operation that deviated from the usual. The result gives the same digest with any seed.

@@ -156,15 +156,16 @@ absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world) 
   const auto evaluate = [&](const std::vector<RunConfig>& some) {
     return candidates.Evaluate(some);
   };
-  const auto out_of_time = [&] { return candidates.OutOfTime(); };
+  const auto must_stop = [&] { return candidates.MustStop(); };
   const auto tell = [&](const ShrinkProgress& progress) { candidates.Tell(progress); };
-  Shrinker shrinker(std::move(start.config), start.failure, evaluate, out_of_time, tell);
+  Shrinker shrinker(std::move(start.config), start.failure, evaluate, must_stop, tell);
   shrinker.set_moments(std::move(start.moments));
   shrinker.Run();
   shrunk.config = shrinker.best();
   shrunk.size = shrinker.size();
   shrunk.violation = shrinker.failure().violation;
   shrunk.finished = shrinker.finished();
+  shrunk.is_cut_short = candidates.IsCutShort();
   const Withouts withouts(shrunk.config);
   shrunk.needed.resize(withouts.places());
   const std::vector<std::optional<bool>> fails =

@@ -1,9 +1,8 @@
-// sim/cli/shrink.h — shrinks one failing run in several processes, within a deadline.
+// sim/cli/shrink.h — shrinks one failing run in several processes, within a limit of work.
 //
 // Model: the run is resolved, then handed to the shrinker; every simulation is done by worker processes
 //   (candidates.h), so that one which dies or hangs takes nothing along. What is found can be had as a scenario that
 //   needs no seed.
-// Time: real, for the deadline alone.
 #pragma once
 #include <cstdint>
 #include <optional>
@@ -30,8 +29,9 @@ struct Shrunk {
   RunSize before;
   RunSize size;
   std::optional<BegunElsewhere> elsewhere;
-  std::uint64_t tried = 0;  // runs in all
-  bool finished = false;    // nothing smaller is known; else time was out
+  std::uint64_t tried = 0;    // runs in all
+  bool finished = false;      // nothing smaller is known; else a limit was reached
+  bool is_cut_short = false;  // by real time or an interruption
   // Of each entry of the schedule, each frame, each disk operation, each fault of a program and each changed setting, in this order: the run does
   // not fail in this way without it; nullopt: that was not tried.
   std::vector<std::optional<bool>> needed;

@@ -63,6 +63,7 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
   ShrinkTask task{*scenario};
   task.seed = args.seed;
   task.jobs = args.jobs > 0 ? args.jobs : Cores();
+  task.work_s = args.work_s;
   task.deadline_s = args.deadline_s;
   task.quiet = args.quiet;
   task.page = page;

@@ -144,12 +144,13 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
     text += Cat("        via ", Render(shrunk.elsewhere->size), " (seed ", shrunk.elsewhere->seed,
                 " of a reduced scenario, which fails the same way)\n");
   }
-  return text + Cat("         to ", Render(shrunk.size), "\n       with ",
-                    Counted(shrunk.tried, "run"), "; ",
-                    shrunk.finished ? "nothing smaller is known"
-                                    : "the deadline passed before everything was tried",
-                    scenario.ignored.any() ? Cat(". Run with", OptionsOfShrunk(scenario)) : "",
-                    "\n");
+  return text +
+         Cat("         to ", Render(shrunk.size), "\n       with ", Counted(shrunk.tried, "run"),
+             "; ",
+             shrunk.finished       ? "nothing smaller is known"
+             : shrunk.is_cut_short ? "the deadline passed before everything was tried"
+                                   : "the limit of work was reached before everything was tried",
+             scenario.ignored.any() ? Cat(". Run with", OptionsOfShrunk(scenario)) : "", "\n");
 }
 
 absl::Status WriteUnshrunk(const std::string& folder, const Scenario& scenario,

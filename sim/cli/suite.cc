@@ -437,7 +437,7 @@ class Suite {
         continue;
       }
       if (kinds.size() == 1 && !args_.quiet && !ShowsShrinkProgress()) {
-        std::fprintf(stderr, "shrink: the first failure of each kind, for up to %s\n",
+        std::fprintf(stderr, "shrink: the first failure of each kind, with up to %s of work\n",
                      SpanOf(args_.shrink_s).c_str());
       }
       const absl::Status status = ShrinkOne(i, Cat(out, "/", FingerprintOf(finding)));
@@ -465,7 +465,7 @@ class Suite {
     task.seed = simplest != nullptr ? simplest->seed : finding.seed;
     if (simplest != nullptr) task.recording = simplest->scenario;
     task.jobs = JobsOf(args_);
-    task.deadline_s = args_.shrink_s;
+    task.work_s = args_.shrink_s;
     task.quiet = !ShowsShrinkProgress();
     task.folder = folder;
     task.page = Cat(folder, "/", kPageFile);

@@ -4,9 +4,9 @@
 //   frames and disk operations go the usual way, or those that hardly do otherwise · nodes and times instead of "$leader" and marks · drop whole classes of faults · delta debugging over faults,
 //   operations, keys, nodes, clients, namespaces · weaker faults, plainer operations and settings · rounder and earlier
 //   times. A candidate is accepted if it fails with the same fingerprint (fingerprint.h), whatever its events, nodes and times.
-//   Passes are repeated until none finds anything more, or the deadline is over: the best so far stands at any time.
+//   Passes are repeated until none finds anything more, or the caller's limit is reached: the best so far stands at any time.
 // Determinism: of several candidates the first in order wins, so the way does not depend on how many are tried at
-//   once; only where the deadline cuts it off does.
+//   once; the caller's limit only decides where it ends.
 // Errors: none; who evaluates says whether a candidate fails as the run did.
 // Source: Zeller and Hildebrandt 2002 (delta debugging); the order of the passes is our own.
 #pragma once
@@ -55,7 +55,7 @@ class Shrinker {
   // When actions of the schedule struck in `failing`, so that what waited for marks can be given a time.
   void set_moments(Moments moments) { moments_ = std::move(moments); }
 
-  // Until nothing gets smaller or time is out.
+  // Until nothing gets smaller, or `out_of_time` says so.
   void Run();
 
   const RunConfig& best() const { return best_; }

@@ -49,7 +49,7 @@ in_time() {
 holds() { "$python" -c "import json,sys; j = json.load(open('$1')); assert $2, j" || fail "$1: $2"; }
 operations='len(j["script"]["operations"])'
 
-for ending in plain slow loop crash never dies; do
+for ending in plain slow loop crash never dies long long_on_busy_machine; do
   echo "{\"format\":1,\"name\":\"shrinkable.$ending\",\"about\":\"x\",\"checks\":{\"determinism\":0}}" >$ending.json
 done
 echo '{"format":1,"name":"shrinkable../../../evil","about":"x"}' >evil.json
@@ -86,6 +86,13 @@ holds small.json "$operations == 10"; says out '10 operations'
 expect 1 'candidates that never end' shrink loop.json --deadline 8 -j2 --to small.json
 holds small.json "10 <= $operations <= 20"
 expect 64 'a run that dies' shrink dies.json --to small.json; says err 'the process was killed by signal 11'
+
+# ---- the limit of work gives one result, whatever the speed and the number of workers
+expect 1 'little work' shrink long.json --work 2 -j2 --to small.json
+says out 'the limit of work was reached'; holds small.json "2 < $operations < 40"
+grep -A2 '^Shrunk from' out >fast
+expect 1 'little work on a busy machine' shrink long_on_busy_machine.json --work 2 -j1 --to small.json
+grep -A2 '^Shrunk from' out | cmp -s - fast || fail 'the speed changes the result'
 
 # ---- a deadline holds whatever a run takes
 expect 124 'a run longer than the deadline' shrink never.json --deadline 2 -j1 --to none.json

@@ -6,7 +6,8 @@
 // Of scenarios whose name begins with "shrinkable" every run violates I-7, and can be resolved: into 40 operations and
 // a crash, of which 2 operations are needed. The name's ending says what it is like: "slow": a run takes two
 // seconds; "crash", "loop": a run with fewer than 10 operations does that; "never": the resolving run does not end;
-// "dies": it dies. A number in place of the ending tells the checker: "shrinkable.3" violates I-3.
+// "dies": it dies; "long": a run has many events, and "long_on_busy_machine" also takes a while.
+// A number in place of the ending tells the checker: "shrinkable.3" violates I-3.
 #include <signal.h>
 #include <unistd.h>
 
@@ -62,6 +63,8 @@ RunResult Shrinkable(const Scenario& scenario, const RunConfig& config, const Ru
   const std::size_t operations = config.script ? config.script->operations.size() : 40;
   result.events = 100 + 10 * operations;
   if (ending == "slow") sleep(2);
+  if (ending.starts_with("long")) result.events *= 20;
+  if (ending == "long_on_busy_machine") usleep(200'000);
   if (ending == "never" && settings.resolve) Loop();
   if (ending == "dies" && settings.resolve) Die();
   if (ending == "loop" && operations < 10) Loop();
