@@ -203,7 +203,7 @@ duplicate shards and inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
   --strict          exit with code 4 if a run is excused or there is a warning
-  --junit FILE      write every simulation as a JUnit test case; creates the file's directory
+  --junit FILE      write every simulation as a JUnit test case
   --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed requirements (GATE))",
      R"(merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml)"},
@@ -218,6 +218,7 @@ schema --markdown > docs/reference/simulator-reference.md)"},
 constexpr const char* kGeneral = R"(  COMMAND --help                   show options and examples
   --version
 
+The directories of output files are created if they are missing.
 To see a failure found, shrunk and drawn: quorate-sim run --example lying_disk
 
 exit codes

@@ -121,8 +121,16 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
 
 }  // namespace
 
+absl::Status CreateDirectoryOf(const std::string& path) {
+  const fs::path directory = fs::path(path).parent_path();
+  std::error_code error;
+  if (!directory.empty()) fs::create_directories(directory, error);
+  return error ? Cannot(path, "written", error.value()) : absl::OkStatus();
+}
+
 // A file that was not there before is not there afterwards either.
 absl::Status CheckWritable(const std::string& path) {
+  if (absl::Status created = CreateDirectoryOf(path); !created.ok()) return created;
   int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NONBLOCK, 0644);
   const bool made = fd >= 0;
   if (fd < 0 && errno == EEXIST) fd = open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NONBLOCK);
@@ -147,6 +155,7 @@ absl::Status CheckApart(const std::vector<std::string>& read,
 }
 
 absl::Status WriteText(const std::string& path, const std::string& text) {
+  if (absl::Status created = CreateDirectoryOf(path); !created.ok()) return created;
   errno = 0;
   std::ofstream out(path, std::ios::binary | std::ios::trunc);
   out << text;
@@ -155,10 +164,6 @@ absl::Status WriteText(const std::string& path, const std::string& text) {
 }
 
 absl::Status CheckOutputs(const RunArgs& args) {
-  const fs::path directory = fs::path(args.junit).parent_path();
-  std::error_code error;
-  if (!directory.empty()) fs::create_directories(directory, error);
-  if (error) return Cannot(args.junit, "written", error.value());
   for (const absl::Status& status : {CheckOutputFile(args.json), CheckOutputFile(args.junit),
                                      CheckFolder(args.out), CheckFolder(args.corpus)}) {
     if (!status.ok()) return status;

@@ -15,13 +15,15 @@
 
 namespace quorate::sim {
 
+// Creates the missing directories above a file. `CheckWritable` and `WriteText` do so too.
+absl::Status CreateDirectoryOf(const std::string& path);
 // A file that can be written; what stands there is left alone.
 absl::Status CheckWritable(const std::string& path);
 // Each output is another file than those that are read. Empty names are none.
 absl::Status CheckApart(const std::vector<std::string>& read,
                         const std::vector<std::string>& outputs);
 absl::Status WriteText(const std::string& path, const std::string& text);
-// Makes the folder of --out if it is not there; else only looks.
+// Creates the directories of all outputs, and changes no file.
 absl::Status CheckOutputs(const RunArgs& args);
 // --json and --junit.
 absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint64_t first_seed);

@@ -27,6 +27,9 @@ absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& w
   if (!scenario.ok()) return scenario;
   absl::Status status = Ablate(args.ablation, *scenario);
   if (status.ok()) status = CheckApart({*path}, outputs);
+  for (const std::string& output : outputs) {
+    if (status.ok()) status = CreateDirectoryOf(output);
+  }
   if (!status.ok()) return status;
   if (args.announces_seed && !scenario->script)
     std::fputs("quorate-sim: using the default seed, 1; --seed N chooses another\n", stderr);

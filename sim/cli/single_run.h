@@ -10,7 +10,7 @@
 
 namespace quorate::sim {
 
-// Loads the example or the file, which must not be one of `outputs`.
+// Loads the example or the file, which must not be one of `outputs`, and creates their directories.
 absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& world,
                                        const std::vector<std::string>& outputs);
 std::string ScenarioLine(const Scenario& scenario, std::uint64_t seed);

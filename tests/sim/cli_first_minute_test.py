@@ -12,6 +12,7 @@ import tempfile
 import unittest
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
+HISTORIES = pathlib.Path(__file__).resolve().parent / 'histories'
 
 
 class FirstMinuteTest(unittest.TestCase):
@@ -84,6 +85,22 @@ class FirstMinuteTest(unittest.TestCase):
         self.assertRegex(renamed, r'"client": "c1", "node": "n\d"')
         (self.directory / 'renamed.json').write_text(renamed)
         self.assertEqual(self.simulate('replay renamed.json --digest'), digest)
+
+    def test_every_output_gets_its_directory(self) -> None:
+        one = '--example lying_disk --seed 3'
+        for command, code in [
+                ('init a/b/my.json', 0),
+                ('run a/b/my.json --seeds 1 --first-seed 1 --shard 0/1 --json c/b/x.json --junit d/b/x.xml', 0),
+                ('merge c/b/x.json --json e/b/x.json --junit f/b/x.xml', 0),
+                (f'replay {one} --history g/b/x.jsonl --test h/b/x.cc', 1),
+                (f'report {one} --html i/b/x.html', 1),
+                (f'resolve {one} --to j/b/x.json', 0),
+                (f'shrink {one} --work 1 -q --to k/b/x.json --html l/b/x.html', 1),
+                ('why k/b/x.json --branches 2 --json m/b/x.json --html n/b/x.html', 1),
+                (f'check {HISTORIES}/ours_stale_read_fail.jsonl --html o/b/x.html', 1)]:
+            self.simulate(command, code, max_lines=100)
+            for output in re.findall(r'\b[a-z]/b/\S+', command):
+                self.assertGreater((self.directory / output).stat().st_size, 0, command)
 
     def test_fifty_clients_on_ten_keys_are_decided(self) -> None:
         (self.directory / 'busy.json').write_text(json.dumps({

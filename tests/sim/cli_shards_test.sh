@@ -114,7 +114,7 @@ good=$(printf 'shard-%d.json ' 0 1 2 3)
   sed 's/"about":"One."/"about":"1."/' scenarios/one.json >scenarios/new && mv scenarios/new scenarios/one.json
   "$sim" run scenarios --seeds 52 --first-seed 548 --shard 1/4 --json other.json >out 2>err
   refuses 'another scenario' merge shard-0.json other.json; says err 'a different text of scenario scenarios/one.json'
-  refuses 'a report in no folder' merge $good --json nowhere/x.json; says err 'nowhere/x.json: cannot be written'
+  refuses 'a report below a file' merge $good --json other.json/x; says err 'other.json/x: cannot be written'
   cp shard-0.json before.json
   refuses 'an input as the report' merge $good --json ./shard-0.json
   says err './shard-0.json: is one of the reports to be merged'

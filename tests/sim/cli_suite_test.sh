@@ -83,13 +83,13 @@ refuses 'too many workers' run scenarios -j 100000; says err '-j: must be at mos
 refuses 'limit: too long' run scenarios --run-limit 99999999999; says err '--run-limit: must be at most'
 refuses 'limit: too long' run scenarios --time-limit 18446744073709551615
 refuses 'option twice' run scenarios -q -q; says err 'is given twice'
-refuses 'json in no folder' run scenarios --json nowhere/x.json; says err 'nowhere/x.json: cannot be written: No such file'
+refuses 'json below a file' run scenarios --json always.json/x; says err 'always.json/x: cannot be written: Not a directory'
 refuses 'junit on a folder' run scenarios --junit scenarios; says err 'scenarios: cannot be written: Is a directory'
 refuses 'out on a file' run scenarios --out always.json; says err 'always.json: cannot be made'
 refuses 'out below a file' run scenarios --out always.json/x; says err 'always.json/x: cannot be made'
 refuses 'both reports in one' run scenarios --json x --junit x
-refuses 'history in no folder' replay scenarios/one.json --history nowhere/h
-refuses 'test in no folder' replay scenarios/one.json --test nowhere/t.cc; says err 'nowhere/t.cc: cannot be written'
+refuses 'history below a file' replay scenarios/one.json --history always.json/h
+refuses 'test below a file' replay scenarios/one.json --test always.json/t.cc; says err 'always.json/t.cc: cannot be written'
 refuses 'version of something' --version x
 refuses 'help on two' help run replay
 expect 0 'last seeds' run always.json --seeds 2 --first-seed 18446744073709551614
