@@ -542,8 +542,10 @@ std::optional<std::string> Phases::OtherRows(GroupId group, const NodeSet& membe
       }
     }
     if (odd && 2 * witnesses.size() > members.size())
-      return "group " + std::to_string(group.value()) + ": " + NodeName(*odd) +
-             " has other rows than most";
+      return absl::StrCat("group ", group.value(), ": ", NodeName(*odd), " has rows with digest ",
+                          machine_of(*odd)->row_digest().value, "; expected ",
+                          machine_of(candidate)->row_digest().value, ", as on ",
+                          NodeName(candidate), " and most others");
   }
   return std::nullopt;
 }
