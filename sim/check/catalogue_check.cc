@@ -77,9 +77,14 @@ void CatalogueCheck::OnApplied(NodeId node, Index applied, const Catalogue& cata
   CatalogueModel::Members members;
   for (const auto& [member, info] : catalogue.members()) members.emplace(member, info.place);
   verdicts_.Expect(Check::kLogMakesState, members == model_.MembersAt(applied), [&] {
-    return absl::StrCat("n", node.value(), " has ", members.size(), " members after entry ",
-                        applied.value(), " of the system group; expected ",
-                        model_.MembersAt(applied).size(), ", and the lists differ");
+    const auto list = [](const CatalogueModel::Members& all) {
+      std::string text;
+      for (const auto& [id, place] : all) absl::StrAppend(&text, " n", id.value(), "=", place);
+      return text.empty() ? " none" : text;
+    };
+    return absl::StrCat("n", node.value(), " has the members", list(members), " after entry ",
+                        applied.value(), " of the system group; expected",
+                        list(model_.MembersAt(applied)));
   });
   if (applied == model_.applied()) CheckMemory(node, applied, catalogue);
 }

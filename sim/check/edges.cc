@@ -169,7 +169,8 @@ void EdgeChecks::OnContentDigest(const std::string& who, const absl::StatusOr<Di
                                  Digest kept) {
   verdicts_.Expect(Check::kDigestOfContent, computed.ok() && *computed == kept, [&] {
     if (!computed.ok()) return absl::StrCat(who, ": cannot be read: ", computed.status().message());
-    return who + ": the stored digest does not match the content";
+    return absl::StrCat(who, ": the stored digest is ", kept.value, "; expected ", computed->value,
+                        " from its rows");
   });
 }
 

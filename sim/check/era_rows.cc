@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/collect.h"
 #include "engine/rows/row.h"
+#include "sim/check/eras_show.h"
 
 namespace quorate::sim {
 namespace {
@@ -91,8 +92,16 @@ void EraRowsCheck::OnState(NodeId node, EraId era, const State& state) {
     const char* const fault =
         FaultOfRow(writes.first, row == state.rows.end() ? "" : row->second, *latest, cleanup);
     verdicts_.Expect(Check::kStoredRows, fault == nullptr, [&] {
+      RowView view;
+      ReplyRow stored;
+      if (row != state.rows.end() && DecodeRow(row->second, view))
+        stored = {"", view.version,
+                  view.tombstone() ? std::nullopt : std::optional<std::string>(view.value),
+                  view.expiry_ms};
       return absl::StrCat(where(), "at ", Render(state.merged), " and index ",
-                          state.applied.value(), ", ", writes.first, " ", fault);
+                          state.applied.value(), ", ", writes.first, " ", fault, ": it stores ",
+                          ShowRow(writes.first, stored), "; expected ",
+                          ShowRow(writes.first, *latest));
     });
   }
 }

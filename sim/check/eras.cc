@@ -160,8 +160,8 @@ void Eras::OnState(NodeId id, EraId number, const VersionVector& merged, Index a
   const bool is_same =
       known.size() == 1 || known.size() <= group->second.branches.Resolutions(merged).size();
   verdicts_.Expect(Check::kMergeOfVector, is_same, [&] {
-    return absl::StrCat(Where(id, number), "its state at ", Render(merged),
-                        " differs from the first state seen there");
+    return absl::StrCat(Where(id, number), "its state at ", Render(merged), " has digest ",
+                        state.value, "; expected ", known.front().value, ", as first seen there");
   });
 }
 

@@ -324,9 +324,11 @@ void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, cons
     if (latest == nullptr || latest->value || latest->dot == OriginAt{}) ++merged.max_stored_keys;
   }
   verdicts_.Expect(Check::kEventualResult, IsRightReplyToReads(batch, reply, merged, limits_), [&] {
+    std::string rows;
+    for (const auto& [key, row] : merged.rows) rows += " " + ShowRow(key, row);
     return absl::StrCat(Where(id, asked.era), "answers ", Render(Query(Transactions{bytes})),
-                        " with ", Render(reply), ", which differs from the merge of ",
-                        Render(seen));
+                        " with ", Render(reply), "; expected it to follow from the merge of ",
+                        Render(seen), ":", rows.empty() ? " no rows" : rows);
   });
 }
 
@@ -447,22 +449,32 @@ void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const Kv
       if (shown(winner, told ? date_ms : latest_ms)) due.emplace_back(at->first, winner);
     }
   }
-  const auto expect = [&](bool holds, const std::string& key, const char* what) {
+  // Row `i` of the reply against row `i` of the merge.
+  const auto expect = [&](bool holds, std::size_t i) {
     return verdicts_.Expect(Check::kMergeOfVector, holds, [&] {
-      return absl::StrCat(where(), "at ", Render(seen), " ", what, " ", key,
-                          ": differs from the merge of these entries");
+      const std::string end = "no further row";
+      return absl::StrCat(
+          where(), "at ", Render(seen), " shows ",
+          i < reply.rows.size() ? ShowRow(reply.rows[i].key, reply.rows[i])
+          : reply.continuation  ? "more from " + RenderBytes(*reply.continuation)
+                                : end,
+          "; expected from the merge of these entries: ",
+          i < due.size()
+              ? ShowRow(due[i].first, due[i].second != nullptr ? *due[i].second : Write{})
+              : end);
     });
   };
-  if (!expect(reply.rows.size() <= due.size(), "", "shows too many rows")) return;
-  for (std::size_t i = 0; i < reply.rows.size(); ++i) {
+  const std::size_t common = std::min(reply.rows.size(), due.size());
+  for (std::size_t i = 0; i < common; ++i) {
     const ReplyRow& row = reply.rows[i];
     const Write* winner = due[i].second;
     const bool same = row.key == due[i].first &&
                       row.version == (winner == nullptr ? Version{} : winner->version) &&
                       row.value == (winner == nullptr ? std::nullopt : winner->value) &&
                       row.expiry_ms == (winner == nullptr ? 0 : winner->expiry_ms);
-    if (!expect(same, row.key, "shows")) return;
+    if (!expect(same, i)) return;
   }
+  if (!expect(reply.rows.size() <= due.size(), common)) return;
   const std::string next = reply.rows.size() < due.size() ? due[reply.rows.size()].first : "";
   const std::string from = reply.continuation.value_or("");
   if (from == next) return;
@@ -471,7 +483,7 @@ void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const Kv
   const bool stands = gone != group.writes.end() && !shown(Winner(gone->second, seen), latest_ms) &&
                       (next.empty() || from < next) &&
                       (reply.rows.empty() || reply.rows.back().key < from);
-  expect(stands, next, "ends before");
+  expect(stands, common);
 }
 
 void Eras::OnShown(NodeId node, EraId era, const Query& query, const KvReply& reply,

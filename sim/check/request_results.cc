@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/eras_show.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -396,14 +397,18 @@ bool ResultCheck::HasNoEffect(const Case& c, const TxnResult& told, const Refere
 std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token& token) {
   const EraId era{c.submitted.group, token.era};
   for (const ReplyRow& row : RowsSeenBy(c.txn, std::get<TxnResult>(c.result.body))) {
-    const bool is_right =
-        std::ranges::any_of(eras_.RowsAt(era, token.seen, row.key), [&](const Eras::Write* merged) {
-          if (merged == nullptr) return row.version == Version{};
-          return row.version == merged->version ||
-                 (row.version == Version{} && merged->expiry_ms != 0);
-        });
-    Expect(Check::kEventualResult, is_right, c,
-           "a row differs from the merge of the entries that its token names");
+    const auto allowed = eras_.RowsAt(era, token.seen, row.key);
+    const bool is_right = std::ranges::any_of(allowed, [&](const Eras::Write* merged) {
+      if (merged == nullptr) return row.version == Version{};
+      return row.version == merged->version || (row.version == Version{} && merged->expiry_ms != 0);
+    });
+    std::string expected;
+    if (!is_right) {
+      for (const Eras::Write* merged : allowed)
+        expected += (expected.empty() ? "the entries that its token names give " : " or ") +
+                    ShowRow(row.key, merged != nullptr ? *merged : Eras::Write{});
+    }
+    Expect(Check::kEventualResult, is_right, c, expected.c_str());
   }
   if (const std::optional<Token>& at_least = c.submitted.at_least) {
     const bool covers = at_least->era == token.era

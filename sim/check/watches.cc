@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/eras_show.h"
 
 namespace quorate::sim {
 namespace {
@@ -316,8 +317,12 @@ void WatchCheck::CheckView(const Context& context, const Watch& watch, const Wat
       differs = key;
   }
   ExpectOfWatch(context, Check::kWatchLevel, !differs, [&] {
-    return absl::StrCat(Render(watch.spec), " and its node differ in key ",
-                        RenderBytes(differs.value_or("")));
+    const auto show = [&](const auto& rows) {
+      const auto row = rows.find(*differs);
+      return row == rows.end() ? ShowRow(*differs, ModelRow{}) : ShowRow(*differs, row->second);
+    };
+    return absl::StrCat(Render(watch.spec), " has ", show(*watch.view), "; its node has ",
+                        show(state.rows), " at time ", state.date_ms);
   });
 }
 

@@ -269,7 +269,10 @@ TEST_F(EraChecks, ARowIsLeftOutOnceItIsOverAndNotBefore) {
   read(100, Shows({}, std::nullopt));
   EXPECT_EQ(found(), "");
   read(98, Shows({}, std::nullopt));
-  EXPECT_EQ(found(), "SW-16");
+  ASSERT_EQ(found(), "SW-16");
+  EXPECT_TRUE(verdicts.first()->what.ends_with(
+      R"(shows no row of "k"; expected from the merge of these entries: "k"@0.70.1="v" until 100)"))
+      << verdicts.first()->what;
 }
 
 TEST_F(EraChecks, ARowThatIsOverIsNotShown) {

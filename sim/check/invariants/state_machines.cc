@@ -70,7 +70,8 @@ void StateMachineCheck::OnApplied(const GhostReplica& replica, EntryId applied, 
   if (eras_.IsEventualAt(replica.group, applied.index)) return;  // the log does not decide its rows
   if (const std::optional<Digest> known = replica.ghost.MachineAt(applied.index)) {
     replica.Expect(Check::kSameState, *known == digest, "its state at ", applied.index,
-                   " differs from the first state seen there");
+                   " has digest ", digest.value, "; expected ", known->value,
+                   ", as first seen there");
   } else {
     replica.ghost.SetMachine(applied.index, digest);
   }
