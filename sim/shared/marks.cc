@@ -31,15 +31,16 @@ void MarkCounter::Reach(const char* name) {
   while (cells_[at].name != nullptr && cells_[at].name != name) at = (at + 1) % kCells;
   if (cells_[at].name == nullptr && CountOf(name) == 0) reached_.push_back(name);
   cells_[at].name = name;
-  ++cells_[at].count;
+  if (cells_[at].count++ == 0) used_.push_back(at);
   ++total_;
   if (log_ != nullptr) log_->push_back(name);
 }
 
 std::uint64_t MarkCounter::CountOf(const char* name) const {
   std::uint64_t count = 0;
-  for (const Cell& cell : cells_) {
-    if (cell.name != nullptr && std::strcmp(cell.name, name) == 0) count += cell.count;
+  for (const std::size_t at : used_) {
+    const Cell& cell = cells_[at];
+    if (*cell.name == *name && std::strcmp(cell.name, name) == 0) count += cell.count;
   }
   return count;
 }

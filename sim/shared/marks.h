@@ -35,6 +35,7 @@ class MarkCounter {
   };
   static constexpr std::size_t kCells = 512;  // far more than there are marks
   std::array<Cell, kCells> cells_{};
+  std::vector<std::size_t> used_;  // indexes of cells
   std::uint64_t total_ = 0;
   std::vector<const char*> reached_;
   std::vector<const char*>* log_ = nullptr;
