@@ -43,7 +43,9 @@ std::optional<ModelRows> StoredRowsOf(const MapStore& map, const MapSpace& space
   for (const MapRow& stored : page->rows) {
     RowView row;
     if (!DecodeRow(stored.value, row)) return std::nullopt;
-    if (!row.tombstone()) rows[stored.key] = {std::string(row.value), row.version, row.expiry_ms};
+    if (row.tombstone()) continue;
+    rows.emplace_hint(rows.end(), stored.key,
+                      ModelRow{std::string(row.value), row.version, row.expiry_ms});
   }
   return rows;
 }
