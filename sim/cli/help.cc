@@ -86,11 +86,10 @@ commands that the simulator answers
 exit codes: 1 a program failed; 2 one is stuck; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.)",
      R"(test --client 'python3 worker.py' --clients 3 --check 'python3 audit.py' --seeds 200
 test quorate-sim-failures/safety-CHECK/shrunk.json --client 'python3 worker.py' --check 'python3 audit.py')"},
-    {"explore", "[PATH...]",
-     "search for failures where coverage is rare, by branching from earlier runs",
-     R"(Searches the given scenarios, or the standard suite, for failures. Unlike run, it spends its budget where coverage is
-rare: it prefers scenarios that reach rare marks, redraws the settings of such runs, and branches from them with other
-random choices and extra faults. The result depends on the first seed, the number of runs and the corpus, not on -j.
+    {"explore", "[PATH...]", "search by branching from earlier runs; finds no more than run",
+     R"(Searches the given scenarios, or the standard suite, for failures. It finds no more bugs than run. It prefers
+scenarios that reach rare marks, redraws the settings of such runs, and branches from them with other random choices
+and extra faults. The result depends on the first seed, the number of runs and the corpus, not on -j.
 A failure is printed as a replay command, and written to --out as resolved.json, which needs no seed.
 
   --runs N          total number of simulations (default 1000; --seeds means the same)
