@@ -20,6 +20,7 @@
 #include "engine/eventual/era.h"
 #include "engine/eventual/merge.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/rows.h"
 
 namespace quorate::era_property_test {
 namespace {
@@ -260,6 +261,19 @@ class Town {
     return false;
   }
 
+  // For a failure to converge, in which no node is the reference.
+  std::string DescribeNodes() const {
+    std::string text;
+    for (const Node& node : nodes_) {
+      absl::StrAppend(&text, "\n", NameOf(node),
+                      node.id.value() == outside_ + 1 ? " (partitioned)" : "", " holds ",
+                      Render(node.era->logs().have()), ", has merged ", Render(node.merged),
+                      ", has applied ", node.collected, " of ", collects_.size(),
+                      " collections and has ", node.era->pending(), " pending requests");
+    }
+    return text;
+  }
+
   void CheckHealed() {
     // Everything that is in some log is everywhere, and the rows are what merging all of it gives.
     std::vector<const Node*> inside;
@@ -272,7 +286,11 @@ class Town {
         if (log.size() > all[origin].size()) all[origin] = log;
       }
     }
-    for (const Node* node : inside) RC_ASSERT(node->disk == all);
+    for (const Node* node : inside) {
+      if (node->disk != all)
+        RC_FAIL(absl::StrCat(NameOf(*node), " holds the logs", Describe(node->disk), "; expected",
+                             Describe(all)));
+    }
     FakeMap map;
     RowOverlay overlay(map, kSpace);
     MergeCounts counts;
@@ -289,7 +307,7 @@ class Town {
     RC_ASSERT(map.Write(kSpace, changes).ok());
     FakeMap::Rows expected = map.Raw(kSpace, Table::kRow);
     DropTombstones(expected, collects_.empty() ? Stamp() : horizon_);
-    for (const Node* node : inside) RC_ASSERT(node->rows == expected);
+    for (const Node* node : inside) RC_ASSERT_ROWS(NameOf(*node), node->rows, expected);
     for (const Acknowledged& one : acknowledged_) {
       const OriginAt& at = one.token.origins().front();
       // What only the one outside held is safe there.
@@ -304,6 +322,16 @@ class Town {
   }
 
  private:
+  static std::string NameOf(const Node& node) { return absl::StrCat("n", node.id.value()); }
+  static std::string Describe(const std::map<OriginId, Log>& logs) {
+    std::string text;
+    for (const auto& [origin, log] : logs) {
+      absl::StrAppend(&text, " [origin ", origin.value(), ": ", log.size(), " entries, digest ",
+                      PlaceOf(log, OriginSeq(log.size())).chain.value, "]");
+    }
+    return text;
+  }
+
   template <class Act>
   void Step(Node& node, const Act& act) {
     EraOut out;
@@ -743,7 +771,9 @@ RC_GTEST_PROP(Eras, ConvergeToTheMergeOfAllThatIsInSomeLog, ()) {
   Town town(nodes);
   for (const Move& move : *rc::gen::scale(4.0, rc::gen::container<std::vector<Move>>(AnyMove())))
     Do(town, move);
-  RC_ASSERT(town.Heal(outside));
+  if (!town.Heal(outside))
+    RC_FAIL("expected all connected nodes to hold and merge the same entries:" +
+            town.DescribeNodes());
   town.CheckHealed();
 }
 

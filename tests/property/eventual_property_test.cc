@@ -16,6 +16,7 @@
 #include "engine/rows/row.h"
 #include "engine/time/cluster_clock.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/rows.h"
 
 namespace quorate {
 
@@ -423,7 +424,7 @@ RC_GTEST_PROP(Merging, AnyOrderRepetitionAndBatchingLeavesTheSameBytes, ()) {
     other.Merge({order.end() - static_cast<std::ptrdiff_t>(size), order.end()});
     order.resize(order.size() - size);
   }
-  RC_ASSERT(one.Rows() == other.Rows());
+  RC_ASSERT_ROWS("the reordered store", other.Rows(), one.Rows());
   RC_ASSERT(one.meta == other.meta);
 }
 
@@ -455,7 +456,7 @@ RC_GTEST_PROP(Merging, ARefreshChangesOnlyTheExpiryTimeOfTheWinningValue, ()) {
     other.Merge(writes[left - 1].first, writes[left - 1].second);
   }
   const FakeMap::Rows rows = one.Rows();
-  RC_ASSERT(rows == other.Rows());
+  RC_ASSERT_ROWS("the reordered store", other.Rows(), rows);
   for (const auto& [key, stored] : plain.Rows()) {
     RowView expected;
     RowView row;

@@ -12,6 +12,7 @@
 #include "engine/kv/state_machine.h"
 #include "engine/rows/row.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/rows.h"
 
 namespace quorate::expiry_property_test {
 namespace {
@@ -145,9 +146,10 @@ RC_GTEST_PROP(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes, ()) {
     for (std::size_t i = kOrigins; i-- > 0;) moves |= other.MergeNext(i, logs[i]);
   }
   RC_ASSERT(other.applied() == collects.size());
-  for (const Table table : {Table::kRow, Table::kTombstone, Table::kExpiry})
-    RC_ASSERT(one.Rows(table) == other.Rows(table));
-  RC_ASSERT(one.machine().digest() == other.machine().digest());
+  RC_ASSERT_ROWS("the reordered replica", other.Rows(Table::kRow), one.Rows(Table::kRow));
+  RC_ASSERT_ROWS("its tombstone index", other.Rows(Table::kTombstone), one.Rows(Table::kTombstone));
+  RC_ASSERT_ROWS("its expiry index", other.Rows(Table::kExpiry), one.Rows(Table::kExpiry));
+  RC_ASSERT(one.machine().digest().value == other.machine().digest().value);
   RC_ASSERT(one.machine().next_expiry_ms() == other.machine().next_expiry_ms());
 
   // What stands there has its place among the expiries, and nothing is left that may go.

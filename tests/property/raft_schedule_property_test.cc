@@ -179,7 +179,14 @@ RC_GTEST_PROP(RaftSchedule, KeepsItsPromisesAndRecovers, ()) {
   const RequestId last = cluster.AskPut(NodeId(1), "last", "word");
   RC_ASSERT(Reaches(cluster, [&] { return cluster.AnswerTo(last) != nullptr; }));
   RC_ASSERT(cluster.AnswerTo(last)->outcome.kind == OutcomeKind::kDone);
-  RC_ASSERT(Reaches(cluster, [&] { return Agree(cluster); }));
+  if (!Reaches(cluster, [&] { return Agree(cluster); })) {
+    std::string text = "expected the commit index and state of the leader, n" +
+                       std::to_string(cluster.LeaderOf().value());
+    for (std::uint32_t id = 1; id <= cluster.size(); ++id)
+      text += "\n" + cluster.raft(NodeId(id)).Render() + " digest " +
+              std::to_string(cluster.host(NodeId(id))->machine(kDefaultNamespace)->digest().value);
+    RC_FAIL(text);
+  }
   const NodeId leader = cluster.LeaderOf();
   RC_CLASSIFY(led, "somebody led during the schedule");
   RC_CLASSIFY(cluster.raft(leader).log().start().entry.index > Index(), "compacted");

@@ -27,6 +27,7 @@
 #include "storage/mem_kv.h"
 #include "storage/state/map_store.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/rows.h"
 #include "tests/property/throwing.h"
 
 namespace quorate::replay_property_test {
@@ -60,7 +61,7 @@ Reached reached;
 
 // ---- the state at a place ------------------------------------------------------------------------------------------
 
-using Rows = std::map<std::pair<Table, std::string>, std::string>;
+using Rows = FakeMap::Rows;  // by "TABLE/KEY"
 
 // Of all that is state. The meta row has mode, revision, digests, applied index and vector.
 Rows RowsOf(const MapPort& map) {
@@ -70,7 +71,8 @@ Rows RowsOf(const MapPort& map) {
     const auto page =
         map.Scan(kSpace, table, {}, std::nullopt, {.rows = 100'000, .bytes = 1 << 30});
     RC_ASSERT(page.ok() && !page->more);
-    for (const MapRow& row : page->rows) rows[{table, row.key}] = row.value;
+    for (const MapRow& row : page->rows)
+      rows[absl::StrCat(static_cast<int>(table), "/", row.key)] = row.value;
   }
   return rows;
 }
@@ -78,7 +80,7 @@ Rows RowsOf(const MapPort& map) {
 void ExpectDigestFromScratch(const StateMachine& machine) {
   const absl::StatusOr<Digest> scratch = machine.RecomputeDigest();
   RC_ASSERT(scratch.ok());
-  RC_ASSERT(*scratch == machine.digest());
+  RC_ASSERT(scratch->value == machine.digest().value);
 }
 
 // ---- the script ----------------------------------------------------------------------------------------------------
@@ -317,7 +319,7 @@ class Replica {
     Expect(script_.Straight(machine_.applied().index, machine_.merged()));
   }
   void Expect(const Rows& rows) {
-    RC_ASSERT(RowsOf(*map_) == rows);
+    RC_ASSERT_ROWS("the replica that crashed", RowsOf(*map_), rows);
     ExpectDigestFromScratch(machine_);
   }
   // Whether what has to be merged before is.

@@ -15,6 +15,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
+#include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
 #include "engine/mode/switch.h"
 #include "tests/cluster/cluster.h"
@@ -108,16 +109,21 @@ class Play {
     }
   }
 
-  // Everybody is there and hears everybody. Returns whether all came to rest in the same state.
-  bool Heal() {
+  // Everybody is there and hears everybody. Fails unless all come to rest in the same state.
+  void Heal() {
     cluster_.Heal();
     for (std::uint32_t i = 1; i <= cluster_.size(); ++i) Boot(NodeId(i));
     for (int i = 0; i < 400; ++i) {
       cluster_.Run(Milliseconds(50));
       Listen();
-      if (AllAreEqual()) return true;
+      if (AllAreEqual()) return;
     }
-    return false;
+    std::string text = "expected a leader, no switch in progress, and the same state on all nodes:";
+    for (std::uint32_t i = 1; i <= cluster_.size(); ++i) {
+      const StateMachine* state = cluster_.host(NodeId(i))->machine(kSpace);
+      absl::StrAppend(&text, "\nn", i, " has ", state == nullptr ? "no state" : Describe(*state));
+    }
+    RC_FAIL(text);
   }
   void CheckAcknowledged() {
     const StateMachine& machine = *cluster_.host(NodeId(1))->machine(kSpace);
@@ -125,8 +131,12 @@ class Play {
     reached.given_up += machine.mode().given_up != GivenUp::kNot;
     for (const auto& [key, version] : acknowledged_) {
       const KvReply reply = *DecodeReply(machine.Answer(EncodeQuery(Get{key}))->bytes());
-      RC_ASSERT(reply.rows.at(0).version == version);
-      RC_ASSERT(reply.rows.at(0).value == key);
+      if (reply.rows.at(0).version == version && reply.rows.at(0).value == key) continue;
+      KvReply expected = reply;
+      expected.status = ReplyStatus::kOk;
+      expected.rows = {{key, version, key}};
+      RC_FAIL(absl::StrCat("n1 answers ", Render(reply),
+                           "; expected the acknowledged write: ", Render(expected)));
     }
   }
 
@@ -174,6 +184,13 @@ class Play {
     seen = std::max(seen, shown);
   }
 
+  static std::string Describe(const StateMachine& machine) {
+    return absl::StrCat(
+        "digest ", machine.digest().value, " at index ", machine.applied().index.value(), " and ",
+        Render(machine.merged()), " of era ", machine.mode().era, " with the rows ",
+        Render(*DecodeReply(machine.Answer(EncodeQuery(Range{"", "", 0}))->bytes())));
+  }
+
   bool AllAreEqual() {
     const ModeState& mode = cluster_.raft(NodeId(1)).mode();
     const StateMachine* first = cluster_.host(NodeId(1))->machine(kSpace);
@@ -183,7 +200,9 @@ class Play {
       const bool equal = other != nullptr && other->applied() == first->applied() &&
                          other->mode() == first->mode() && other->merged() == first->merged();
       if (!equal) return false;
-      RC_ASSERT(other->digest() == first->digest());
+      if (other->digest() != first->digest())
+        RC_FAIL(absl::StrCat("n", i, " has ", Describe(*other), "; expected, as on n1, ",
+                             Describe(*first)));
     }
     return cluster_.LeaderOf(kSpace) != NodeId();
   }
@@ -315,7 +334,7 @@ RC_GTEST_PROP(Switches, LoseNothingAndShowNobodyLess, ()) {
     Do(play, move);
     play.Listen();
   }
-  RC_ASSERT(play.Heal());
+  play.Heal();
   play.CheckAcknowledged();
 }
 
