@@ -1,5 +1,7 @@
-# Random cases that shrink. The seed is fixed, so that the gate says the same thing twice; RC_PARAMS="" and a
-# seed of one's own find more.
+# Random cases that shrink. The seed is fixed, so that the gate repeats. A caller's RC_PARAMS come last, and so win.
+parameters = environment()
+parameters.prepend('RC_PARAMS', 'seed=1 max_success=300', separator: ' ')
+
 property_tests = [
   'era_property_test',
   'eventual_property_test',
@@ -25,7 +27,7 @@ foreach name : property_tests
     name,
     program,
     args: name,
-    env: ['RC_PARAMS=seed=1 max_success=300'],
+    env: parameters,
     suite: 'property',
     timeout: 300,
   )
