@@ -16,7 +16,6 @@ RUNBOOKS = {
     'alarms.md': {
         'Alarms': 'alarms_test.py',
         'Few inodes': 'inodes_test.py',
-        'Confirming damage': 'disk_fault_sweep_test.py',
     },
     'backups.md': {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
@@ -38,7 +37,7 @@ RUNBOOKS = {
         'Full disk': 'disk_full_test.py',
         'Slow and stalled disks': 'gray_disk_test.py shared_faults_test.py:slow_disks shared_faults_test.py:a_node_that_is_short',
         'Hung disk': 'hung_disk_test.py',
-        **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions', 'Files of another node'], 'io_errors_test.py'),
+        **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions'], 'io_errors_test.py'),
     },
     'install.md': {
         'Package': 'package_test.sh deployment_test.py',
@@ -71,7 +70,9 @@ RUNBOOKS = {
     },
     'repair.md': {
         'Corruption': 'scrub_test.py:the_background_scrub scrub_test.py:a_store_that_cannot_be_opened',
-        **dict.fromkeys(['Damage that cannot be repaired', 'Offline check'], 'runbooks_test.py:replace_a_corrupt_member'),
+        'When a bad read counts as damage': 'disk_fault_sweep_test.py io_errors_test.py',
+        'Damage that cannot be repaired': 'runbooks_test.py:replace_a_corrupt_member io_errors_test.py',
+        'Offline check': 'runbooks_test.py:replace_a_corrupt_member',
         'Damage on several nodes': 'rebuild_test.py',
         'State store rebuild': 'scrub_test.py:a_manifest scrub_test.py:the_background_scrub',
         'Old files': 'disk_fault_sweep_test.py io_errors_test.py:stores_that_were_set_aside',
@@ -101,7 +102,7 @@ RUNBOOKS = {
 # Pages and sections that have no steps of their own to follow.
 REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md']
 REFERENCE_SECTIONS = {
-    'alarms.md': ['Alarms and exit codes', 'Exit codes'],
+    'alarms.md': ['Alarms and exit codes', 'Exit codes', 'Confirming damage'],
     'backups.md': ['What a backup holds'],
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],

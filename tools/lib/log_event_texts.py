@@ -48,7 +48,8 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.ended': ('The shutdown is complete. The exit code is 0. With `why`, the disk hung and the node did not wait for it.', ''),
         'node.restarts': (
             'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
-            'damage](../operate/alarms.md#confirming-damage). It closes its connections and starts again in the same process.',
+            'damage](../operate/repair.md#when-a-bad-read-counts-as-damage). It closes its connections and starts again in the same '
+            'process.',
             'See [I/O errors](../operate/disk-faults.md#io-errors).'),
         'node.old_disk': (
             'The data directory is an old copy: `peer` has heard of `writes` log writes of `boot`, and the directory lacks some. The node '
