@@ -9,14 +9,12 @@
 namespace quorate::sim {
 namespace {
 
-History OfGroups(const History& history, const std::vector<GroupId>& groups) {
+History OfGroups(const History& history, const auto& is_chosen) {
   History chosen;
   chosen.header = history.header;
   chosen.based_eras = history.based_eras;
   for (const Operation& op : history.operations) {
-    if (std::find(groups.begin(), groups.end(), op.group) != groups.end()) {
-      chosen.operations.push_back(op);
-    }
+    if (is_chosen(op)) chosen.operations.push_back(op);
   }
   return chosen;
 }
@@ -25,11 +23,12 @@ History OfGroups(const History& history, const std::vector<GroupId>& groups) {
 
 BlackBoxResult CheckBlackBox(const History& history, const CommittedEffects& effects,
                              const BlackBoxOptions& options, Verdicts& verdicts) {
-  if (options.groups) {
-    BlackBoxOptions all = options;
-    all.groups.reset();
-    return CheckBlackBox(OfGroups(history, *options.groups), effects, all, verdicts);
-  }
+  const auto is_judged = [&](const Operation& op) {
+    return (!options.groups || std::ranges::count(*options.groups, op.group) > 0) &&
+           !verdicts.exemptions().Suspends(Check::kSearch, op.group);
+  };
+  if (!std::ranges::all_of(history.operations, is_judged))
+    return CheckBlackBox(OfGroups(history, is_judged), effects, options, verdicts);
   BlackBoxResult seen;
   VersionCheckCounts counts;
   const std::optional<VersionFinding> finding = CheckVersions(history, &counts);

@@ -6,6 +6,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
 #include "engine/rows/meta.h"
+#include "engine/rows/row.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -265,6 +266,36 @@ bool ReplayRestoresRows(const DiskRows& disk, GroupId group, const DiskCopy& ear
       return false;
   }
   return true;
+}
+
+void FillGapsFromRows(const DiskRows& disk, GroupId group, const CreatedLogs& logs,
+                      DiskCopy& copy) {
+  constexpr std::uint64_t kMaxOrders = 24;
+  const std::string table = TablePrefix({group, copy.generation}, Table::kRow);
+  for (auto& [name, log] : copy.logs) {
+    if (name.first != copy.state->era || !logs.contains(name.second)) continue;
+    const std::vector<CreatedEntry>& created = logs.at(name.second);
+    for (auto hole = log.holes.begin(); hole != log.holes.end();) {
+      const auto first = hole;
+      bool is_in_rows = *hole > log.start;
+      std::uint64_t orders = 1;
+      for (std::uint64_t seq = *hole; hole != log.holes.end() && *hole == seq; ++hole, ++seq) {
+        EventualWrites writes;
+        is_in_rows = is_in_rows && seq <= created.size() &&
+                     DecodeWrites(created[seq - 1].payload.bytes(), writes) && !writes.empty();
+        for (std::size_t i = 0; is_in_rows && i < writes.size(); ++i) {
+          const std::string key = table + std::string(writes[i].key);
+          RowView row;
+          orders *= i + 1;
+          is_in_rows =
+              orders <= kMaxOrders && DecodeRow(UnsealedRow(disk.map, key, disk.seed), row) &&
+              row.changed_by() == VersionOf(name.first, name.second, created[seq - 1].stamp) &&
+              !row.is_stub() && row.value == writes[i].value.value_or("");
+        }
+      }
+      if (is_in_rows) log.holes.erase(first, hole);
+    }
+  }
 }
 
 std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy) {

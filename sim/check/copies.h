@@ -12,6 +12,7 @@
 #include <vector>
 #include "engine/eventual/vector.h"
 #include "engine/raft/configuration.h"
+#include "sim/check/branches.h"
 #include "storage/mem_kv.h"
 #include "storage/rows.h"
 
@@ -62,6 +63,10 @@ bool HasIdenticalRow(const DiskRows& disk, const MapSpace& space, const std::str
 // the entries in between write them without reading any.
 bool ReplayRestoresRows(const DiskRows& disk, GroupId group, const DiskCopy& earlier,
                         const DiskCopy& later);
+
+// Removes each run of holes whose entries the copy's state is sure to give back (ADR 19): every entry has writes, each write
+// is still its key's row, and there are few orders to try. `logs`: the entries that were created in the state's era.
+void FillGapsFromRows(const DiskRows& disk, GroupId group, const CreatedLogs& logs, DiskCopy& copy);
 
 // Names a compacted entry that the copy's own state lacks.
 std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy);

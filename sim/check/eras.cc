@@ -61,6 +61,7 @@ void Eras::OnLeft(NodeId id, GroupId number, const EraGossip& gossip) {
 }
 
 void Eras::OnMode(NodeId node, GroupId number, const ModeState& mode, const Configuration& now) {
+  const Concerning about(verdicts_, number);
   const auto group = groups_.find({number, mode.era});
   if (group == groups_.end() || group->second.dropped) return;
   const std::vector<Configuration>& known = group->second.members;
@@ -218,6 +219,14 @@ void Eras::OnRestoredAfterEnd(NodeId id, EraId era, const VersionVector& held) {
   node.promised.erase(era);
 }
 
+void Eras::Untrack(GroupId group) {
+  for (auto& one : groups_) one.second.dropped |= one.first.group == group;
+}
+
+const CreatedLogs* Eras::PlainLogsOf(EraId era) const {
+  return WritesOf(era) != nullptr && !EndOf(era) ? &groups_.at(era).logs : nullptr;
+}
+
 bool Eras::HasEndedAfter(GroupId group, Index index) const {
   return std::ranges::any_of(groups_, [&](const auto& one) {
     return one.first.group == group && one.second.ended.value_or(Index()) > index;
@@ -289,12 +298,12 @@ void Eras::LookAtForkLimits(EraId era) {
         is_newer_compacted |= !node.shown_older_branch.contains({era, origin});
       } else if (start.value() <= group.logs.at(origin).size() &&
                  newer[fork.base.value()].stamp <= group.logs.at(origin)[start.value() - 1].stamp) {
-        exceeded_fork_limit_ =
+        hidden_forks_[era.group] =
             "a restored node's clock was behind entries that a peer has compacted";
       }
     }
     if (is_older_held && is_newer_compacted)
-      exceeded_fork_limit_ = "a forked log was compacted before its node met the other branch";
+      hidden_forks_[era.group] = "a forked log was compacted before its node met the other branch";
   }
 }
 
@@ -338,15 +347,20 @@ bool Eras::IsOnDiskOf(NodeId id, EraId era, OriginAt dot) const {
 // ---- removals ----------------------------------------------------------------------------------------------
 
 void Eras::CheckHandover(EraId era) {
+  const Concerning about(verdicts_, era.group);
   const Group& group = groups_.at(era);
-  // A wiped disk may have held anything, and what a lost member held may vanish with it.
-  if (group.dropped || Wiped() > 0) return;
+  if (group.dropped) return;
+  // What a lost or wiped disk held may vanish with it.
   NodeSet keepers = group.members.back().Members();
   for (const auto& [id, node] : nodes_) {
-    if (node.lost) Insert(keepers, id);
+    if (node.lost || node.wiped) Insert(keepers, id);
   }
   for (const Acked& acked : group.acked) {
-    const auto keeps = [&](NodeId id) { return HoldsOrLost(id, era, acked.dot); };
+    const auto keeps = [&](NodeId id) {
+      // After a fork it may have held a copy.
+      if (!nodes_[id].wiped || !group.branches.empty()) return HoldsOrLost(id, era, acked.dot);
+      return nodes_[id].held_when_wiped[era].Holds(acked.dot);
+    };
     verdicts_.Expect(Check::kWritesAreHandedOver, std::ranges::any_of(keepers, keeps), [&] {
       return absl::StrCat(Where(group.makers.at(acked.dot.origin), era), "has acknowledged ",
                           Show(acked.dot), ", which none of the remaining members ",
@@ -412,6 +426,7 @@ void Eras::OnEnd() {
   const std::size_t wiped = Wiped();
   for (const auto& [number, group] : groups_) {
     if (group.dropped || group.ended) continue;
+    const Concerning about(verdicts_, number.group);
     if (group.members.size() > 1) CheckHandover(number);
     for (const Acked& acked : group.acked) {
       if (acked.copies <= wiped) continue;  // all who held it may have lost their disks

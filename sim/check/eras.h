@@ -101,8 +101,12 @@ class Eras {
   // Before each step. Other steps create entries with writes only by republishing them.
   void OnStepBegin(bool logs_client_write) { logs_client_write_ = logs_client_write; }
   void OnTipsReceived(NodeId node, NodeId from, EraId era);
-  // Why a fork is beyond the limits of the repair; nullptr: none is.
-  const char* exceeded_fork_limit() const { return exceeded_fork_limit_; }
+  // A restore has made the record of the namespace's eras void. They count as dropped.
+  void Untrack(GroupId group);
+  // The namespaces with a fork whose start the repair cannot find, and why.
+  const std::map<GroupId, const char*>& hidden_forks() const { return hidden_forks_; }
+  // nullptr: the era is not tracked, has forked or has ended.
+  const CreatedLogs* PlainLogsOf(EraId era) const;
   const Branches* BranchesOf(EraId era) const {
     return groups_.contains(era) ? &groups_.at(era).branches : nullptr;
   }
@@ -286,6 +290,7 @@ class Eras {
     std::map<EraId, VersionVector> promised;   // said to be durable
     std::map<EraId, VersionVector> forgotten;  // what it held before it was restored
     std::map<EraId, VersionVector> given_up;   // and before it adopted another branch
+    std::map<EraId, VersionVector> held_when_wiped;
     std::set<std::pair<EraId, OriginId>> shown_older_branch;  // by a peer's tips, in this boot
     std::deque<Written> pending;
     std::map<RequestId, Asked> asked;
@@ -363,7 +368,7 @@ class Eras {
   const Duration bound_;  // how far ahead of its date a node takes entries
   std::uint64_t keep_most_;
   bool logs_client_write_ = false;
-  const char* exceeded_fork_limit_ = nullptr;
+  std::map<GroupId, const char*> hidden_forks_;
   Fences fences_;
   std::map<EraId, Group> groups_;
   std::map<NodeId, Node> nodes_;

@@ -407,7 +407,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   for (const VersionVector& resolved : group.branches.Resolutions(seen)) {
     verdicts_ = before;
     CheckRows(group, id, asked, reply, resolved);
-    if (!verdicts_.found()) return;
+    if (!verdicts_.found() && verdicts_.passed_over() == before.passed_over()) return;
   }
 }
 

@@ -27,6 +27,7 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
   node.shown_older_branch.clear();
   for (auto& each : groups_) {
     const EraId era = each.first;
+    const Concerning about(verdicts_, era.group);
     const auto found =
         std::find_if(recovered.groups.begin(), recovered.groups.end(),
                      [&](const RecoveredGroup& one) { return one.group == era.group; });
@@ -69,6 +70,11 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
     if constexpr (requires { one.era; }) return this->HasFallback({one.group, one.era});
     return false;
   };
+  const auto group_of = [](const auto& one) {
+    if constexpr (requires { one.group; }) return one.group;
+    return kEveryGroup;
+  };
+  const Concerning about(verdicts_, std::visit(group_of, record));
   if (!with_fallback_.empty() && std::visit(is_of_fallback, record)) return;
   if (const auto* reset = std::get_if<ResetLog>(&record)) {
     if (reset->start.mode.mode != Mode::kEventual || reset->start.entry != EntryId{}) return;
@@ -499,7 +505,10 @@ void Eras::OnCrash(NodeId id, PersistSeq surviving) {
 
 void Eras::OnWiped(NodeId id) {
   const bool was_declared_lost = IsLost(id);  // by the catalogue, not by this disk
+  if (nodes_[id].wiped) return;
+  std::map<EraId, VersionVector> held = std::move(nodes_[id].durable);
   nodes_[id] = Node{};
+  nodes_[id].held_when_wiped = std::move(held);
   nodes_[id].wiped = true;
   nodes_[id].lost = was_declared_lost;
 }

@@ -214,6 +214,7 @@ class CheckCounts {
   void Add(Check check, std::uint64_t count = 1) {
     counts_[static_cast<std::size_t>(check)] += count;
   }
+  friend bool operator==(const CheckCounts&, const CheckCounts&) = default;
   std::uint64_t of(Check check) const { return counts_[static_cast<std::size_t>(check)]; }
 
  private:

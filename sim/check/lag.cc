@@ -43,7 +43,8 @@ class LagCheck::Ledger {
     if (now.mono < process.check_at) return;
     process.check_at = now.mono + replica.options().heartbeat;
     for (const auto& one : replica.groups()) {
-      if (Truth* const era = FollowMembers(replica, one.first))
+      Truth* const era = FollowMembers(replica, one.first);
+      if (era != nullptr && !IsForked(one.first, replica.era(one.first)->era()))
         CheckFigures(replica, one.first, *era, now);
     }
   }
@@ -77,6 +78,10 @@ class LagCheck::Ledger {
     Duration max_time = {};
   };
 
+  bool IsForked(GroupId group, std::uint32_t era) const {
+    return verdicts_.exemptions().Suspends(Check::kLagIsTrue, group, era);
+  }
+
   // A node need not remember what it has heard under other members. Returns the era that it is in, if any.
   Truth* FollowMembers(const Replica& replica, GroupId group) {
     const Raft* const raft = replica.group(group);
@@ -101,7 +106,7 @@ class LagCheck::Ledger {
     if (const auto* const drop = std::get_if<DropOriginPrefix>(&record))
       eras_[{drop->group, drop->era}].members[node].written.Raise(drop->origin, drop->upto.seq);
     const auto* const append = std::get_if<AppendOrigin>(&record);
-    if (append == nullptr) return;
+    if (append == nullptr || IsForked(append->group, append->era)) return;
     Truth& era = eras_[{append->group, append->era}];
     std::vector<Stamp>& stamps = era.stamps[append->origin];
     std::size_t last = append->first.value() - 1;

@@ -2,7 +2,7 @@
 //
 // Model: a node cannot know more than has reached it, so each figure has two bounds. It is at least what the member really lacks
 //   of this node's entries. It is at most what the member lacked when news of it last arrived, directly or through a peer.
-//   It does not know the branches of a forked log, so it must not run once a disk is an old copy.
+//   It does not know the branches of a forked log, so it leaves out an era in which a disk was restored.
 // Reported id: LAG-1.
 #pragma once
 #include <memory>

@@ -151,6 +151,7 @@ std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entr
 
 void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
                                    const char* how) {
+  const Concerning about(verdicts_, era.group);
   if (Find(era.group) == nullptr || IsGone(node)) return;
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !IsInPrefix(eras_, node, era, *last, owed)))
@@ -183,6 +184,7 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
 
 void LateWriteCheck::OnEnd() {
   for (const auto& [id, group] : groups_) {
+    const Concerning about(verdicts_, id);
     if (group.is_dropped) continue;
     const LateModel::Summary& now = group.model->late().now();
     for (const std::uint32_t number : group.eras) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "engine/base/check.h"
+#include "sim/check/exemptions.h"
 #include "sim/check/ids.h"
 
 namespace quorate::sim {
@@ -59,11 +60,14 @@ class Verdicts {
   void Ignore(const CheckSet& checks) { ignored_ = checks; }
   // Whether a violation of `check` is passed over; it is counted then.
   bool PassesOver(Check check) {
-    if (!ignored_.test(static_cast<std::size_t>(check))) return false;
+    if (!ignored_.test(static_cast<std::size_t>(check)) && !exemptions_.Suspends(check, subject_))
+      return false;
     passed_over_.Add(check);
     return true;
   }
 
+  Exemptions& exemptions() { return exemptions_; }
+  const Exemptions& exemptions() const { return exemptions_; }
   bool found() const { return first_.has_value(); }
   const std::optional<Violation>& first() const { return first_; }
   void set_event(std::uint64_t event) { event_ = event; }
@@ -72,11 +76,29 @@ class Verdicts {
   const CheckCounts& passed_over() const { return passed_over_; }
 
  private:
+  friend class Concerning;
+
   std::optional<Violation> first_;
   std::uint64_t event_ = 0;
   CheckCounts counts_;
   CheckSet ignored_;
   CheckCounts passed_over_;
+  Exemptions exemptions_;
+  GroupId subject_ = kEveryGroup;
+};
+
+// While it lives, violations are those of one namespace, and only its exemptions apply. Other violations may concern any.
+class Concerning {
+ public:
+  Concerning(Verdicts& verdicts, GroupId group)
+      : verdicts_(verdicts), outer_(std::exchange(verdicts.subject_, group)) {}
+  Concerning(const Concerning&) = delete;
+  Concerning& operator=(const Concerning&) = delete;
+  ~Concerning() { verdicts_.subject_ = outer_; }
+
+ private:
+  Verdicts& verdicts_;
+  GroupId outer_;
 };
 
 }  // namespace quorate::sim

@@ -136,12 +136,14 @@ std::string ScopeLines(const Summary& summary) {
          WrappedItems("not possible", faults.impossible);
 }
 
-// The first failure of each kind, then the other failures, then unknown runs, then excused ones.
+bool HasKnownLoss(const Finding& finding) { return !LossNamedIn(finding.what).empty(); }
+
+// The first failure of each kind, then the other failures, unknown runs, known losses and other excused runs.
 std::vector<const Finding*> ByImportance(const Summary& summary, std::size_t& kinds) {
   std::set<std::string> seen;
   std::vector<std::pair<int, const Finding*>> ranked;
   for (const Finding& finding : summary.findings()) {
-    const int rank = finding.severity == Severity::kExcused       ? 3
+    const int rank = finding.severity == Severity::kExcused       ? (HasKnownLoss(finding) ? 3 : 4)
                      : !IsFailure(finding.severity)               ? 2
                      : seen.insert(FingerprintOf(finding)).second ? 0
                                                                   : 1;
@@ -167,8 +169,12 @@ std::string RenderResultLine(const Summary& summary) {
   if (code == ExitCode::kPass) {
     const auto has_hazards = [](const FileSummary& file) { return !file.hazards.empty(); };
     const bool warns = !summary.shard() && std::ranges::any_of(summary.files(), has_hazards);
-    return Labelled("result",
-                    Cat("PASS: no failure in ", runs, warns ? ", but see the warnings" : ""));
+    const auto losses = std::ranges::count_if(summary.findings(), HasKnownLoss);
+    const std::string verdict = losses == 0
+                                    ? Cat("PASS: no failure in ", runs)
+                                    : Cat("KNOWN LOSS: ", losses, " of ", runs,
+                                          " may have lost acknowledged writes; no other failure");
+    return Labelled("result", Cat(verdict, warns ? ", but see the warnings" : ""));
   }
   const std::string why =
       summary.failures() > 0 ? Cat("FAIL: ", Grouped(summary.failures()), " of ", runs, " failed")
@@ -219,7 +225,7 @@ std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const 
 }
 
 std::string RenderVerdict(const RunResult& result) {
-  std::string text = Labelled("verdict", NameOf(result.verdict));
+  std::string text = VerdictLine(result);
   if (result.violation) {
     text += Labelled("checker", result.violation->id);
   } else if (!result.excuse.empty()) {

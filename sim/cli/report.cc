@@ -56,8 +56,9 @@ std::string RenderCounters(std::string_view title, const Counters& counters) {
   return text.empty() ? "" : Cat("\n", title, "\n", text);
 }
 
+constexpr const char* kLossMeaning = "acknowledged writes may be lost";
 constexpr std::string_view kDiskLostData =
-    "a disk lost data that it had reported durable, which Raft cannot tolerate";
+    "a disk lost data that it had reported durable, so the run is excused";
 
 std::string IgnoreOptionOrDataLoss(const Counters& injected) {
   return Cat("--ignore-check names them",
@@ -235,11 +236,22 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
     if (count > 0) verdicts.push_back(Cat(name, count));
   }
   if (!verdicts.empty()) text += Cat("verdicts     ", JoinTexts(verdicts, " · "), "\n");
-  std::vector<std::string> limits;
-  for (const auto& [name, count] : LimitsMet(summary.findings()))
-    limits.push_back(Cat(name, " ", count));
-  if (limits.empty()) return text;
-  return Cat(text, "known limits ", JoinTexts(limits, " · "), " (excused, but the data exists)\n");
+  const auto add = [&](const char* label, Exemption::Kind kind, const char* meaning) {
+    std::vector<std::string> limits;
+    for (const auto& [name, count] : LimitsMet(summary.findings(), kind))
+      limits.push_back(Cat(name, " ", count));
+    if (!limits.empty())
+      text += Cat(label, JoinTexts(limits, " · "), " (excused, but ", meaning, ")\n");
+  };
+  add("known losses ", Exemption::Kind::kLoss, kLossMeaning);
+  add("known limits ", Exemption::Kind::kLimit, "the data exists");
+  return text;
+}
+
+std::string VerdictLine(const RunResult& result) {
+  const std::string_view loss = LossNamedIn(result.excuse);
+  return Cat("verdict      ", NameOf(result.verdict),
+             loss.empty() ? "" : Cat(", with the KNOWN LOSS ", loss, ": ", kLossMeaning), "\n");
 }
 
 std::string RenderShrunk(const Finding& finding) {
@@ -332,7 +344,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
 }
 
 std::string RenderResult(const RunResult& result) {
-  std::string text = Cat("verdict      ", NameOf(result.verdict), "\n");
+  std::string text = VerdictLine(result);
   if (result.violation) {
     text += Cat("checker      ", result.violation->id, "\nfound        ",
                 PrintableLines(GroupNames().Substitute(result.violation->what)), "\nat event     ",

@@ -31,6 +31,7 @@ std::string WarningLine(const std::string& warning);
 std::string GateLine(const std::string& gate, std::size_t others = 0);
 // Those of a run that has not failed.
 std::string RenderWarnings(const RunResult& result);
+std::string VerdictLine(const RunResult& result);
 // Why violations were ignored.
 std::string WhyIgnored(const Summary& summary);
 std::string WhyIgnored(const RunResult& result);

@@ -12,7 +12,7 @@
 #include <system_error>
 #include <utility>
 
-#include "sim/check/limits.h"
+#include "sim/check/exemptions.h"
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/file_order.h"
@@ -73,8 +73,10 @@ void ReportFields(T& self, auto& field) {
     field.Derived("replay", [&](auto& suite) { return ReplayLine(suite, self); });
     if (!self.variation.empty())
       field.Derived("variation", [&](auto&) { return Render(self.variation); });
-    if (const std::string limit = ProductLimit::NameIn(self.what); !limit.empty())
-      field.Derived("known_limit", [&](auto&) { return std::string(limit); });
+    if (const auto limits = LimitsNamedIn(self.what); !limits.empty())
+      field.Derived("known_limit", [&](auto&) { return std::string(limits.front()->name); });
+    if (const std::string_view loss = LossNamedIn(self.what); !loss.empty())
+      field.Derived("known_loss", [&](auto&) { return std::string(loss); });
     field("shrunk", self.shrunk, OmitIf(!self.shrunk));
     field("certificate", self.certificate, OmitIf(!self.certificate));
   } else if constexpr (MaybeConst<T, RunSize>) {
@@ -146,6 +148,8 @@ void SuiteFields(auto& totals, auto& extras, auto& field) {
   field("digest", totals.digest);
   field.Derived("verdicts", VerdictsOfSuite);
   field.Derived("known_limits", [](auto& suite) { return LimitsMet(suite.findings()); });
+  field.Derived("known_losses",
+                [](auto& suite) { return LimitsMet(suite.findings(), Exemption::Kind::kLoss); });
   field("injected", totals.injected);
   field("aimed", totals.aimed, OmitIf(totals.aimed.empty()));
   field("checked", totals.checked);

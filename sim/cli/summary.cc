@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "engine/base/wide.h"
-#include "sim/check/limits.h"
+#include "sim/check/exemptions.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/report.h"
 #include "sim/scenario/fields.h"
@@ -116,11 +116,13 @@ void HazardCount::Add(const HazardCount& more) {
   runs = sum;
 }
 
-Counters LimitsMet(const std::vector<Finding>& findings) {
+Counters LimitsMet(const std::vector<Finding>& findings, std::optional<Exemption::Kind> kind) {
   Counters limits;
   for (const Finding& finding : findings) {
-    const std::string limit = ProductLimit::NameIn(finding.what);
-    if (finding.severity == Severity::kExcused && !limit.empty()) ++limits[limit];
+    if (finding.severity != Severity::kExcused) continue;
+    for (const Exemption* const limit : LimitsNamedIn(finding.what)) {
+      if (kind.value_or(limit->kind) == limit->kind) ++limits[std::string(limit->name)];
+    }
   }
   return limits;
 }

@@ -41,8 +41,8 @@ struct Finding {
 
 // Equal for failures of one kind: severity and checker; no seed, node or time.
 std::string FingerprintOf(const Finding& finding);
-// The excused runs whose data still exists, by the limit of the product that they have met (sim/check/limits.h).
-Counters LimitsMet(const std::vector<Finding>& findings);
+// The excused runs, by the limits of the product that they have met (sim/check/exemptions.h); or by those of one kind.
+Counters LimitsMet(const std::vector<Finding>& findings, std::optional<Exemption::Kind> kind = {});
 
 struct MarkCount {
   std::uint64_t runs = 0;

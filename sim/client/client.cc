@@ -551,9 +551,7 @@ void Client::Judge(Judgement how, Refusal refusal) {
   // The bound on the whole operation allows for split votes; a node's request timeout does not.
   const bool is_one_attempt = how == Judgement::kRefused || how == Judgement::kUnknown;
   const GroupId group = operation_->item.group;
-  if (is_one_attempt ? shared_.MayFail(group, operation_->begun)
-                     : shared_.lost_groups.contains(group))
-    return;
+  if (is_one_attempt ? shared_.MayFail(group, operation_->begun) : shared_.IsLeftOut(group)) return;
   shared_.edges.OnServed({.begun = operation_->begun,
                           .ended = shared_.now(),
                           .bound = context_.serve_bound_ns,
@@ -573,7 +571,7 @@ void Client::OnResult(const service::Result& result, NodeId node) {
   if (result.is_done()) {
     Judge(Judgement::kAnswered);
     // After a disk has lost synced data, a session may return the result of another request.
-    const bool is_foreign = shared_.promise_broken && operation.call &&
+    const bool is_foreign = shared_.is_record_void() && operation.call &&
                             !FitsCall(shared_.recorder.at(*operation.data()->recorded).call,
                                       std::get<TxnResult>(result.body));
     return Finish(is_foreign ? OutcomeClass::kInfo : OutcomeClass::kOk, &result, node);
@@ -698,7 +696,7 @@ void Client::FinishManagement(const ClientOperation& operation, const service::R
   }
   const auto* const reply = std::get_if<CatalogueReply>(&result.body);
   if (reply == nullptr) return;
-  if (shared_.config.checks.invariants && !shared_.promise_broken) {
+  if (shared_.config.checks.invariants && !shared_.is_record_void()) {
     const auto& change =
         std::get<service::ChangeCatalogue>(std::get<service::Request>(operation.item.what));
     shared_.catalogue.OnReply({.command = EncodeCatalogueCommand(change.command),

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/check/limits.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
 #include "storage/keys.h"
@@ -212,7 +211,7 @@ PersistSeq DiskFaults::Crash(const SimLog& log, const std::optional<Kept>& keep)
   shared_.trace.FoldAll(id_.value(), surviving.value(), disk_.map.durable());
   if (surviving < log.reported()) {
     has_lost_synced_writes_ = true;
-    shared_.BreakPromise();
+    shared_.Grant(Exempt::kUnnoticedLoss, kEveryGroup, std::string(kOverBudget));
   }
   return surviving;
 }
@@ -264,8 +263,8 @@ void DiskFaults::CrashDisk(const Kept& kept) {
   shared_.data_loss.Judge(id_, "a crash", [&] { disk_.Crash(kept); });
   if (disk_.segments() == nullptr || !disk_.segments()->has_lost_synced_writes()) return;
   has_lost_synced_writes_ = true;
-  shared_.BreakPromise(kLimitDamagedLastRecord.Excuse(
-      NodeName(id_) + " took a damaged last record for a torn write"));
+  shared_.Grant(Exempt::kDamagedLastRecord, kEveryGroup,
+                NodeName(id_) + " took a damaged last record for a torn write");
 }
 
 bool DiskFaults::OnOpened(const absl::Status& status) {
@@ -324,7 +323,7 @@ bool DiskFaults::OnStopped(StopReason reason) {
 void DiskFaults::OnTurn(const Replica& replica) {
   if (Is(Hurt::kRecovering) && HasRecovered(replica)) {
     shared_.budget.Clear(endpoint_, Hurt::kRecovering);
-    if (!shared_.promise_broken) Mark(shared_, "old_disk.recovered");
+    if (!shared_.is_record_void()) Mark(shared_, "old_disk.recovered");
   }
   const auto replays = [](const auto& one) { return one.second.replays(); };
   if (lost_ != Loss::kMap || std::ranges::any_of(replica.groups(), replays)) return;
@@ -357,14 +356,18 @@ bool DiskFaults::ReadsIntact() const {
 }
 
 bool DiskFaults::NeedsRepair(const Replica* replica) const {
-  const auto is_due = [this](GroupId group) { return !shared_.lost_groups.contains(group); };
+  const auto is_due = [this](GroupId group) { return !shared_.IsLeftOut(group); };
   if (damage_.Remains(is_due) || disk_.FailsReads({})) return true;
   if (replica == nullptr) return false;
   const auto needs_state = [&](const auto& one) {
     return is_due(one.first) &&
            (one.second.needs_state() || one.second.state_fault() == StateFault::kLost);
   };
-  return (replica->log_repair().is_active() && shared_.lost_groups.empty()) ||
+  const auto repairs_log = [&](const auto& one) {
+    return is_due(one.first) && replica->log_repair().is_active(one.first);
+  };
+  return (replica->log_repair().is_active() &&
+          std::ranges::any_of(replica->groups(), repairs_log)) ||
          ((damage_.has_struck() || disk_.has_lasting_read_errors()) &&
           std::ranges::any_of(replica->groups(), needs_state));
 }

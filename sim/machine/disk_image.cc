@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "sim/check/limits.h"
 #include "sim/scenario/text.h"
 #include "storage/keys.h"
 
@@ -25,16 +24,14 @@ void JudgeRestore(Shared& shared, const Identity& identity, const DiskImage& ima
   const NodeId node = identity.node;
   if (!image.is_intact || !image.stores.log.contains(StoreKey(LogTag::kPastBoots)) ||
       !shared.config.checks.invariants)
-    return shared.BreakPromise();
-  if (!ForgetOrigins(shared, identity, image.stores, now)) {
-    return shared.BreakPromise(kLimitOldOrigins.Excuse(
-        Cat(kOverBudget, ": no repair is promised for the origin logs of ", NodeName(node))));
-  }
-  if (shared.promise_broken) return;
+    return shared.Grant(Exempt::kUnnoticedLoss, kEveryGroup, std::string(kOverBudget));
+  ForgetOrigins(shared, identity, image.stores, now);
+  if (shared.is_record_void()) return;
   shared.invariants.OnDiskRestored(node);
   if (AreMostVotersRecovering(shared) || shared.invariants.IsOnlyVoterInCopy(node)) {
-    return shared.BreakWritePromise(kLimitMostDisksOld.Excuse(
-        Cat(kOverBudget, ": with ", NodeName(node), ", most voters have old disks")));
+    return shared.Grant(
+        Exempt::kMostDisksOld, kEveryGroup,
+        Cat(kOverBudget, ": with ", NodeName(node), ", most voters have old disks"));
   }
   Mark(shared, "old_disk.restored");
 }

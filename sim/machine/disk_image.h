@@ -1,7 +1,7 @@
 // sim/machine/disk_image.h — a copy of a node's whole disk, and what putting it back means for the checks.
 //
 // Model: a restored node has to notice and recover, and all checks stay on. They end only at a known limit of the product
-//   (sim/check/limits.h), or if the copy is damaged or older than cluster version 7. Whether the first peer can notice is decided
+//   (sim/check/exemptions.h), or if the copy is damaged or older than cluster version 7. Whether the first peer can notice is decided
 //   later, by sim/check/invariants/old_disks.h.
 #pragma once
 #include "net/peer/link.h"

@@ -270,7 +270,7 @@ void NodeProcess::Send(Outgoing outgoing) {
   // See Phases::LeaveOutLostGroups.
   std::erase_if(outgoing.messages, [this](const PeerMessage& message) {
     return std::holds_alternative<RepairReply>(message.message) &&
-           shared_.lost_groups.contains(message.group);
+           shared_.silenced_groups.contains(message.group);
   });
   if (outgoing.messages.empty()) return;
   const LinkSession session = outgoing.session;
@@ -320,7 +320,7 @@ void NodeProcess::FinishTurn() {
   if (std::optional<Lives> lives = links_.TakeLives(now().mono))
     hardware_.disk_faults.StoreLives(*std::move(lives));
   // A real node stops here. After a disk has forgotten something, the run continues to show the harm.
-  if (links_.is_disk_outdated() && !shared_.promise_broken)
+  if (links_.is_disk_outdated() && !shared_.is_record_void())
     shared_.edges.OnStopped(id_, /*failed=*/false, StopReason::kDataLoss);
   if (!is_linked_ && replica.MayLink()) {
     is_linked_ = true;

@@ -4,6 +4,7 @@
 #include <set>
 #include "sim/check/copies.h"
 #include "sim/check/late_writes.h"
+#include "sim/scenario/text.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -41,11 +42,20 @@ bool FitsRaftLog(const DiskCopy& old, const DiskCopy& now, std::uint32_t era) {
          HasOnlyPlainLogsOf(old.origins, era) && HasOnlyPlainLogsOf(now.origins, era);
 }
 
+void ForgetEndedEras(Eras& eras, NodeId node, GroupId group, const OriginsRow& old,
+                     const OriginsRow& now) {
+  for (const OriginsRow* const logs : {&old, &now}) {
+    for (const OriginRow& row : logs->origins)
+      eras.OnRestoredAfterEnd(node, {group, row.era}, EraAsIn(old, {group, row.era}).held);
+  }
+}
+
+// false: no repair is promised.
 bool ForgetOriginsOf(Shared& shared, NodeId node, GroupId group, const OriginsRow& old,
                      const OriginsRow& now) {
   Eras& eras = shared.invariants.eras();
   if (EncodeOrigins(old) == EncodeOrigins(now)) return true;
-  if (shared.promise_broken) return false;
+  if (shared.is_record_void() || shared.IsLeftOut(group)) return false;
   if (!shared.catalogue.IsGone(group)) {
     // The node would accept writes in an era that has ended, or forget late writes.
     if (eras.HasEndedAfter(group, old.acted) || shared.invariants.late_writes().is_used())
@@ -59,10 +69,7 @@ bool ForgetOriginsOf(Shared& shared, NodeId node, GroupId group, const OriginsRo
       return true;
     }
   }
-  for (const OriginsRow* const logs : {&old, &now}) {
-    for (const OriginRow& row : logs->origins)
-      eras.OnRestoredAfterEnd(node, {group, row.era}, EraAsIn(old, {group, row.era}).held);
-  }
+  ForgetEndedEras(eras, node, group, old, now);
   return true;
 }
 
@@ -74,14 +81,14 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
   // The image may hold damage that has been repaired since.
   if (shared.catalogue.model().version() < kClusterVersion4 ||
       !old.log.contains(GroupKey(LogTag::kOutline, kSystemGroup)) || HasHadDamage(shared) ||
-      shared.promise_broken)
+      shared.is_record_void())
     return restored;
   const std::uint32_t seed = SeedOf(identity);
   for (const GroupId group : shared.members.groups()) {
     const std::optional<EraId> era =
         group == kSystemGroup ? std::nullopt
                               : shared.invariants.eras().RestorableEra(identity.node, group);
-    if (!era) continue;
+    if (!era || shared.IsLeftOut(group)) continue;
     const std::optional<DiskCopy> then = ReadCopy(identity.node, {old.log, old.map, seed}, group);
     const std::optional<DiskCopy> now = ReadCopy(identity.node, {disk.log, disk.map, seed}, group);
     if (!then || !now || !FitsRaftLog(*then, *now, era->era)) continue;
@@ -96,11 +103,11 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
 
 bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreImages& old,
                          StoreImages& disk) {
-  if (HasHadDamage(shared) || shared.promise_broken) return false;
+  if (HasHadDamage(shared) || shared.is_record_void()) return false;
   const std::uint32_t seed = SeedOf(identity);
   bool has_restored = false;
   for (const GroupId group : shared.members.groups()) {
-    if (group == kSystemGroup) continue;
+    if (group == kSystemGroup || shared.IsLeftOut(group)) continue;
     std::optional<DiskCopy> then = ReadCopy(identity.node, {old.log, old.map, seed}, group);
     const std::optional<DiskCopy> now = ReadCopy(identity.node, {disk.log, disk.map, seed}, group);
     if (!then || !now || now->origins.origins.size() != 1) continue;
@@ -126,10 +133,11 @@ bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreIm
 void ReportFork(Shared& shared, NodeId node, const RestoredEra& restored) {
   Mark(shared, "fork.node_restored");
   shared.has_restored_origins = true;
+  shared.verdicts.exemptions().Grant(Exempt::kForkedLog, restored.era.group, "", restored.era.era);
   shared.invariants.eras().OnRestored(node, restored.era, restored.held, restored.dropped);
 }
 
-bool ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
+void ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                    const StoreImages& now) {
   std::set<GroupId> groups;
   for (const StoreImages* const disk : {&old, &now}) {
@@ -144,10 +152,19 @@ bool ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& 
         ReadCopy(identity.node, {disk.log, disk.map, SeedOf(identity)}, group);
     return copy ? copy->origins : OriginsRow();
   };
-  return std::ranges::all_of(groups, [&](GroupId group) {
-    return ForgetOriginsOf(shared, identity.node, group, origins_on(old, group),
-                           origins_on(now, group));
-  });
+  for (const GroupId group : groups) {
+    const OriginsRow then = origins_on(old, group);
+    const OriginsRow lost = origins_on(now, group);
+    if (ForgetOriginsOf(shared, identity.node, group, then, lost)) continue;
+    if (!shared.IsLeftOut(group))
+      shared.Grant(Exempt::kOldOrigins, group,
+                   Cat(kOverBudget, ": no repair is promised for the origin logs of group ",
+                       group.value(), " on ", NodeName(identity.node)));
+    if (!shared.IsLeftOut(group)) continue;  // checks.after_data_loss
+    shared.verdicts.exemptions().Grant(Exempt::kForkedLog, group, "");
+    shared.invariants.eras().Untrack(group);
+    ForgetEndedEras(shared.invariants.eras(), identity.node, group, then, lost);
+  }
 }
 
 }  // namespace quorate::sim

@@ -28,8 +28,8 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
 bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreImages& old,
                          StoreImages& disk);
 void ReportFork(Shared& shared, NodeId node, const RestoredEra& restored);
-// For a whole disk that goes back from `now` to `old`. Tells the checkers, or returns false if ADR 20 promises no repair.
-bool ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
+// For a whole disk that goes back from `now` to `old`. Tells the checkers, and excuses each namespace for which ADR 20 promises no repair.
+void ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                    const StoreImages& now);
 
 }  // namespace quorate::sim

@@ -37,6 +37,7 @@ class RequestObserver final : public ClientsPort {
     if (!IsOpen(request)) return;
     Pending& pending = requests_[static_cast<std::size_t>(request.value() - first_)];
     pending.open = false;
+    const Concerning about(shared_.verdicts, pending.group);
     shared_.Watch([&](Invariants& watch) {
       watch.OnReplyLeft(id_, request, outcome);
       watch.expiry().OnReply(id_, request, outcome, shared_.now());
@@ -52,7 +53,7 @@ class RequestObserver final : public ClientsPort {
       Demand& demand = demands_[pending.group];
       demand.sent_away_since = demand.sent_away_since.value_or(pending.since);
     }
-    if (!shared_.promise_broken)
+    if (!shared_.is_record_void())
       shared_.catalogue.OnAnswer(id_, pending.group, pending.catalogue, outcome);
     if (pending.kind == RequestKind::kRead && outcome.kind == OutcomeKind::kDone &&
         !IsLeader(steps_.replica(), pending.group)) {

@@ -7,7 +7,6 @@
 #include "sim/check/conflicts.h"
 #include "sim/check/dates.h"
 #include "sim/check/era_rows.h"
-#include "sim/check/limits.h"
 #include "sim/check/steps/step_checks.h"
 #include "sim/check/upgrade.h"
 #include "sim/history/late_model.h"
@@ -166,16 +165,16 @@ void StepObserver::AfterStep(const Input& input) {
     watch.expiry().OnEffects(id_, replica, effects);
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
-    if (shared_.has_restored_origins) watch.steps().AllowForks();
     watch.steps().OnStep(replica, input, effects, now);
-    if (!shared_.has_restored_origins) shared_.lag.OnStep(replica, input, now);
+    shared_.lag.OnStep(replica, input, now);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
   if (const std::optional<std::string> missed = shared_.invariants.TakeMissedOldDisk())
-    shared_.BreakWritePromise(kLimitUnheardCopy.Excuse(std::string(kOverBudget) + ": " + *missed));
-  if (const char* const limit =
-          shared_.has_restored_origins ? shared_.invariants.eras().exceeded_fork_limit() : nullptr)
-    shared_.BreakPromise(kLimitForkStart.Excuse(limit));
+    shared_.Grant(Exempt::kUnheardCopy, kEveryGroup, std::string(kOverBudget) + ": " + *missed);
+  for (const auto& [group, why] : shared_.invariants.eras().hidden_forks()) {
+    if (!shared_.IsLeftOut(group))
+      shared_.Grant(Exempt::kForkStart, group, absl::StrCat("group ", group.value(), ": ", why));
+  }
   hardware_.landmarks.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
   for (const GroupId group : replica.touched()) {
@@ -188,6 +187,7 @@ void StepObserver::AfterWorkStep(const Input& result) {
   if (shared_.trace.textual()) TraceNode(shared_, id_, TellInput(result));
   const Applied* const applied = std::get_if<Applied>(&result);
   if (applied != nullptr) {
+    const Concerning about(shared_.verdicts, applied->group);
     ReportEra(applied->group, applied->mode);
     for (const auto& one : applied->results) shared_.serial.OnApplied(id_, applied->group, one);
   }
@@ -214,6 +214,7 @@ void StepObserver::AfterWork() {
     const EntryId applied = state->applied();
     const EntryId before = std::exchange(applied_[group], applied);
     if (before == applied) continue;
+    const Concerning about(shared_.verdicts, group);
     NoteLateState(hardware_, *state, before.index);
     shared_.Watch([&](Invariants& watch) {
       watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(shared_, hardware_.disk, *state));
@@ -255,6 +256,7 @@ void StepObserver::ReportEffects() {
   system_appended_.clear();
   for (const Effect& effect : host_.last_effects()) {
     if (const Apply* apply = std::get_if<Apply>(&effect)) {
+      const Concerning about(shared_.verdicts, apply->group);
       const Index before = shared_.committed.last(apply->group);
       NoteCommitted(shared_, *apply);
       ReportLateEntries(shared_, apply->group, before);
@@ -276,7 +278,7 @@ void StepObserver::ReportRecord(const LogRecord& record) {
   if (reset != nullptr && reset->start.entry == EntryId{})
     shared_.serial.OnGroupBorn(reset->group, Index(), reset->start.mode);
   const AppendEntries* append = std::get_if<AppendEntries>(&record);
-  if (append == nullptr || append->group != kSystemGroup || shared_.promise_broken) return;
+  if (append == nullptr || append->group != kSystemGroup || shared_.is_record_void()) return;
   shared_.catalogue.OnWritten(append->first, append->entries);
   Index at = append->first;
   for (const Entry& entry : append->entries) {
@@ -301,7 +303,7 @@ void StepObserver::ReportEra(GroupId group, const ModeState& mode) {
 // The catalogue is applied inside the step.
 void StepObserver::ReportCatalogue() {
   const Index applied = AppliedOfCatalogue();
-  if (shared_.promise_broken || !shared_.config.checks.invariants) return;
+  if (shared_.is_record_void() || !shared_.config.checks.invariants) return;
   if (applied == catalogue_applied_) return;
   catalogue_applied_ = applied;
   const RunGuard guard(shared_.unheard);
@@ -317,6 +319,7 @@ void StepObserver::ReportCatalogue() {
 }
 
 void StepObserver::ReportMerged(GroupId group) {
+  const Concerning about(shared_.verdicts, group);
   // The last entries of a namespace may be applied after its drop; the node acts on none of them.
   if (replica().group(group) == nullptr) return;
   const StateMachine* machine = host_.machine(group);

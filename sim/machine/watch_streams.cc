@@ -139,7 +139,7 @@ void WatchStreams::Iterate(MonoTime now, const std::vector<service::StreamId>& r
 }
 
 WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
-  const bool is_checked = shared_.config.checks.invariants && !shared_.promise_broken;
+  const bool is_checked = shared_.config.checks.invariants && !shared_.is_record_void();
   const ReferenceModel* const model = is_checked ? shared_.serial.model(stream.group) : nullptr;
   return {shared_.verdicts, model == nullptr ? nullptr : &model->history(),
           absl::StrCat(ClientName(stream.reader->client), " at ", NodeName(node_), " g",
@@ -147,6 +147,7 @@ WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
 }
 
 bool WatchStreams::TakeMessages(Stream& stream) {
+  const Concerning about(shared_.verdicts, stream.group);
   Reader& reader = *stream.reader;
   while (stream.may_have_message && NextMessageAt(reader) <= shared_.now()) {
     const std::size_t max_changes =

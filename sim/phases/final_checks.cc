@@ -208,7 +208,9 @@ std::optional<std::string> FinalChecks::PollProbes() {
 }
 
 std::optional<std::string> FinalChecks::FindAlarm() const {
-  if (namespaces_.empty() || !std::ranges::all_of(namespaces_, &Namespace::is_whole))
+  // Alarms name no namespace.
+  if (namespaces_.empty() || !std::ranges::all_of(namespaces_, &Namespace::is_whole) ||
+      shared_.IsLeftOut(kEveryGroup))
     return std::nullopt;
   for (const Machine* const voter : namespaces_.front().voters) {
     // A node that was taken out of a single namespace may never learn of it.

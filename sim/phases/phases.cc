@@ -116,9 +116,9 @@ bool Phases::InCore(NodeId node) const {
 
 void Phases::EnterHealing() {
   injector_.Freeze();
-  const bool is_revived = shared_.must_serve_again && !shared_.has_repairable_damage &&
+  const bool is_revived = shared_.MustServeAgain() && !shared_.has_repairable_damage &&
                           shared_.damage.empty() && !shared_.has_restored_origins;
-  if (shared_.promise_broken && !is_revived) return Finish();
+  if (shared_.is_record_void() && !is_revived) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (machine->space() != Space::kEnough || machine->headroom_bytes())
       machine->SetSpace(Space::kEnough);
@@ -206,20 +206,24 @@ std::int64_t Phases::DueAt(std::int64_t deadline) const {
 // A node stops when its peers tell it that they have no copy either. So that the other namespaces can be checked, those
 // replies are lost from now on, and a restart makes the nodes forget the ones that they have.
 bool Phases::LeaveOutLostGroups() {
-  // The nodes can often recover a merged write from its rows.
+  // The nodes can often recover a merged write from its rows, even if that is not sure.
   constexpr std::int64_t kTimeoutsForRecovery = 20;
   const std::int64_t recovered_by =
       waiting_since_ +
       kTimeoutsForRecovery * shared_.config.cluster.options.election_timeout_max.ns;
   bool waits = false;
-  bool has_left_out = false;
-  for (const auto& [group, excuse] : shared_.data_loss.Excuses()) {
-    if (ProductLimit::NameIn(excuse) == kLimitMergedWrite.name &&
-        shared_.now() < DueAt(recovered_by)) {
+  for (const auto& [group, loss] : shared_.data_loss.Excuses()) {
+    if (shared_.IsLeftOut(group)) continue;
+    if (loss.exemption == Exempt::kMergedWrite && shared_.now() < DueAt(recovered_by)) {
       waits = true;
     } else {
-      has_left_out |= shared_.lost_groups.emplace(group, excuse).second;
+      shared_.Grant(loss.exemption, group, loss.why);
     }
+  }
+  bool has_left_out = false;
+  for (const GroupId group : shared_.members.groups()) {
+    if (shared_.has_repairable_damage && shared_.IsLeftOut(group))
+      has_left_out |= shared_.silenced_groups.insert(group).second;
   }
   if (!has_left_out) return waits;
   for (const NodeId node : core_) StartAnew(At(node));
@@ -324,10 +328,13 @@ bool Phases::LookAtRepair() {
   }
   if (awaits_recovery) return false;
   if (missing && shared_.now() >= DueAt(deadline_)) {
-    const std::size_t before = shared_.lost_groups.size();
-    shared_.lost_groups.merge(
-        shared_.data_loss.FindLimitsOfRebuild(shared_.catalogue.model().version()));
-    if (shared_.lost_groups.size() > before) return false;
+    auto limits = shared_.data_loss.FindLimitsOfRebuild(shared_.catalogue.model().version());
+    std::erase_if(limits, [this](const auto& one) { return shared_.IsLeftOut(one.first); });
+    for (const auto& [group, loss] : limits) {
+      shared_.Grant(loss.exemption, group, loss.why);
+      shared_.silenced_groups.insert(group);
+    }
+    if (!limits.empty()) return false;
   }
   ExpectBy(Check::kRepairInTime, missing, deadline_);
   if (missing) return false;
@@ -350,7 +357,7 @@ std::vector<GroupId> Phases::Groups() const {
     if (!At(node).serving()) continue;
     for (const auto& [group, raft] : At(node).replica()->groups()) {
       // Nobody waits for a group whose namespace was dropped: it goes where that is applied.
-      if (shared_.catalogue.IsGone(group) || shared_.lost_groups.contains(group)) continue;
+      if (shared_.catalogue.IsGone(group) || shared_.IsLeftOut(group)) continue;
       if (std::find(groups.begin(), groups.end(), group) == groups.end()) groups.push_back(group);
     }
   }
@@ -477,7 +484,7 @@ std::optional<std::string> Phases::MissingConvergence() const {
     if (leader.configuration_index() > leader.commit() || (members.joint() && members.auto_leave))
       return name + " is in the midst of a change of members: " + quorate::Render(members);
     // A change of members ends in the system group, once every namespace has made it.
-    if (AreMembersDue(members) && (group != kSystemGroup || shared_.lost_groups.empty()))
+    if (AreMembersDue(members) && (group != kSystemGroup || !shared_.IsLeftOut(kEveryGroup)))
       return name + " does not come to the members that are wanted: " + quorate::Render(members);
     for (const NodeId node : core_) {
       if (!members.IsMember(node)) continue;  // it may have been left behind
@@ -614,7 +621,7 @@ bool Phases::IsAtRest(const Machine& machine) const {
            // Nobody goes on sending a state to who was put out meanwhile.
            const bool is_coming = raft.incoming().has_value() &&
                                   shared_.members.MayBeMember(group, machine.id()) &&
-                                  !shared_.lost_groups.contains(group);
+                                  !shared_.IsLeftOut(group);
            // Nor is who was put out of the cluster told what became of a namespace.
            return is_coming || (shared_.catalogue.IsGone(group) &&
                                 shared_.members.IsSureMember(kSystemGroup, machine.id()));
@@ -717,7 +724,7 @@ bool Phases::AwaitsLeasesOrTrims() {
 
 void Phases::Look() {
   // A disk has forgotten something: nothing is due any more, now or ever.
-  if (shared_.promise_broken && phase_ != Phase::kChaos && phase_ != Phase::kRevive)
+  if (shared_.is_record_void() && phase_ != Phase::kChaos && phase_ != Phase::kRevive)
     return Finish();
   if (may_lose_quorum_ && phase_ != Phase::kDone) {
     if (!HoldLoggedQuorums(core_)) return GiveUp(core_);
@@ -795,7 +802,7 @@ std::map<GroupId, Term> Phases::CoreTerms() const {
   for (const NodeId node : core_) {
     if (!At(node).serving()) continue;
     for (const auto& [group, raft] : At(node).replica()->groups()) {
-      if (shared_.members.MayBeMember(group, node) && !shared_.lost_groups.contains(group))
+      if (shared_.members.MayBeMember(group, node) && !shared_.IsLeftOut(group))
         terms[group] = std::max(terms[group], raft.term());
     }
   }

@@ -20,7 +20,7 @@
 //   (q and n are those of each group; whoever does not vote in a group can never lead it.)
 // Members of a group are owed what is said here, listeners too: whoever was put out may be left behind, serves nobody,
 //   and must do no harm. A joint state that waits for an order to be left is no reason to wait.
-// Once a disk has broken its word (sim/check/over_budget.h) nothing is healed and nothing is due, except that a cluster with old
+// Once the checkers' record is void (sim/check/exemptions.h) nothing is healed and nothing is due, except that a cluster with old
 //   disks has to serve again (revival.h, OLD-7). A recovering node completes no majority of the core, and has to recover (OLD-6).
 // Violations: LIVE-1 no leader in time · LIVE-3 the core does not become equal in time · LIVE-4 nothing is
 //   done though somebody asks and all was well for long enough, or a quorum stands still that is well · LIVE-7 a switch does not end · I-19 it goes in circles · SCAN-1 a state's digest is not that of its content ·

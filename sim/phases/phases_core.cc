@@ -65,9 +65,10 @@ bool Phases::HoldQuorums(const std::vector<NodeId>& nodes,
 
 bool Phases::GiveUpRecovery(const std::vector<NodeId>& able) {
   if (HoldQuorums(able, &Members::LoggedVoterSets)) return false;
-  shared_.BreakPromise(kLimitLostQuorum.Excuse(std::string(kOverBudget) +
-                                               ": a recovery needs a voter that is lost for good"));
-  Finish();
+  shared_.Grant(Exempt::kLostQuorum, kEveryGroup,
+                std::string(kOverBudget) + ": a recovery needs a voter that is lost for good");
+  ScanContents();
+  phase_ = Phase::kDone;
   return true;
 }
 
@@ -170,6 +171,8 @@ void Phases::GiveUp(const std::vector<NodeId>& able) {
   shared_.verdicts.Expect(Check::kExcuse, !wrong, [&] {
     return "the run is excused for a reason that does not hold: " + *wrong + ": " + Render(excuse);
   });
+  shared_.Grant(shared_.data_loss.HasAllData() ? Exempt::kLostQuorum : Exempt::kLastCopy,
+                kEveryGroup, Render(excuse));
   excuse_ = std::move(excuse);
   phase_ = Phase::kDone;
 }

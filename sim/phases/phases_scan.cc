@@ -50,13 +50,13 @@ bool Phases::IsWhole(GroupId group) const {
   const auto is_spoiled = [&](NodeId node) {
     return shared_.invariants.eras().IsSpoiled(node, group);
   };
-  return shared_.lost_groups.empty() && !shared_.invariants.HasDiverged(group) &&
-         std::ranges::none_of(core_, is_spoiled) &&
+  return !shared_.invariants.HasDiverged(group) && std::ranges::none_of(core_, is_spoiled) &&
          std::ranges::all_of(machines_, is_healthy_or_gone);
 }
 
 void Phases::Scan() {
-  if (shared_.promise_broken) return ScanContents();
+  if (shared_.is_record_void()) return ScanContents();
+  if (shared_.IsLeftOut(kEveryGroup) && !shared_.has_repairable_damage) ScanContents();
   for (const GroupId group : Groups()) {
     if (group == kSystemGroup) continue;
     for (const NodeId node : CoreMembers(group)) ScanMachine(At(node), group);
@@ -82,8 +82,8 @@ void Phases::LookAtStores(const Machine& machine) {
   KvImage map = disk.map.rows();
   for (const auto& one : groups) {
     const MapSpace state{one.first, one.second.log().start().generation};
-    const bool is_due = !shared_.lost_groups.contains(state.group) &&
-                        shared_.members.IsSureMember(state.group, machine.id());
+    const bool is_due =
+        !shared_.IsLeftOut(state.group) && shared_.members.IsSureMember(state.group, machine.id());
     if (is_due || one.second.state_fault() != StateFault::kLost) continue;
     erase_if(map, [&](const auto& row) {
       const MapSpace space = ParseMapSpace(row.first).value_or(state);
@@ -118,6 +118,7 @@ void Phases::ScanContents() {
 
 // The whole state is read as a client would, and judged like any other read.
 void Phases::ScanMachine(const Machine& machine, GroupId group) {
+  const Concerning about(shared_.verdicts, group);
   const StateMachine* state = machine.host()->machine(group);
   if (state == nullptr) return;
   const std::string who = NodeName(machine.id()) + " group " + std::to_string(group.value());

@@ -36,9 +36,9 @@ bool HasPutAfter(const OriginLog& log, Stamp stamp) {
 }  // namespace
 
 void ServingMonitor::OnLook(const Soundness& sound) {
-  if (shared_.promise_broken || !shared_.config.checks.invariants) return;
+  if (shared_.is_record_void() || !shared_.config.checks.invariants) return;
   for (const GroupId group : shared_.members.groups()) {
-    if (group == kSystemGroup) continue;
+    if (group == kSystemGroup || shared_.IsLeftOut(group)) continue;
     for (const auto& machine : machines_) {
       LookAtBoot(*machine, group, sound);
       if (machine->serving() && machine->replica()->group(group) != nullptr)
@@ -190,7 +190,9 @@ void ServingMonitor::LookAtTimestamps(const Machine& machine, GroupId group) {
 void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen) {
   const Era* const era = machine.replica()->era(raft.group());
   const std::optional<std::uint64_t> headroom = machine.headroom_bytes();
-  if (era == nullptr || !headroom || !seen.cut_off_since || shared_.has_restored_origins ||
+  if (era == nullptr || !headroom || !seen.cut_off_since ||
+      shared_.verdicts.exemptions().Suspends(Check::kSpaceIsLeftForPeers, raft.group(),
+                                             era->era()) ||
       raft.configuration_index() > raft.applied() || SideOf(machine.id()).size() > 1)
     return seen.overfull_since.reset();
   const OriginLog& log = era->logs().at(era->logs().own());

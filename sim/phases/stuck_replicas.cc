@@ -6,8 +6,8 @@ namespace quorate::sim {
 
 void StuckReplicaMonitor::OnLook(const Soundness& sound) {
   previous_ = std::exchange(waits_, {});
-  // A fork may need a third node, and a busy link takes as long as there is data.
-  if (shared_.has_restored_origins || shared_.config.network.bandwidth != 0) return;
+  // A busy link takes as long as there is data.
+  if (shared_.config.network.bandwidth != 0) return;
   for (std::size_t at = 0; at < machines_.size(); ++at) {
     for (std::size_t from = 0; from < machines_.size(); ++from) {
       if (at == from || !sound.nodes[at] || !sound.nodes[from] || !sound.IsLinked(at, from))
@@ -22,6 +22,11 @@ void StuckReplicaMonitor::LookAtPair(GroupId group, const Machine& machine, cons
   const Raft& raft = *machine.replica()->group(group);
   const Raft* const theirs = source.replica()->group(group);
   if (theirs == nullptr || theirs->needs_state() || !theirs->configuration().IsMember(machine.id()))
+    return;
+  // A fork may need a third node.
+  const std::uint32_t oldest = std::min(raft.mode().era, theirs->mode().era);
+  if (shared_.IsLeftOut(group) ||
+      shared_.verdicts.exemptions().Suspends(Check::kReplicaCatchesUp, group, oldest))
     return;
   const Era* const era = machine.replica()->era(group);
   const Era* const their_era = source.replica()->era(group);

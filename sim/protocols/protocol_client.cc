@@ -48,6 +48,6 @@ bool ProtocolClient::Expect(bool holds, absl::FunctionRef<std::string()> what) {
   });
 }
 
-bool ProtocolClient::is_in_step() const { return !has_failed_ && !node_.shared.promise_broken; }
+bool ProtocolClient::is_in_step() const { return !has_failed_ && !node_.shared.is_record_void(); }
 
 }  // namespace quorate::sim

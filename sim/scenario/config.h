@@ -353,7 +353,7 @@ struct ProgramsConfig {
 
 struct CheckConfig {
   bool invariants = true;
-  bool all_after_data_loss = false;       // else only those of sim/check/over_budget.h
+  bool all_after_data_loss = false;       // else see sim/check/exemptions.h
   std::vector<std::string> linearizable;  // names of namespaces; "*" = every one
   std::vector<std::string> converges;
   std::int64_t codec_parts = 0;   // of frames go through encode and decode

@@ -135,15 +135,16 @@ void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void
   }
 }
 
-std::map<GroupId, std::string> DataLoss::Excuses() const {
+std::map<GroupId, DataLoss::Loss> DataLoss::Excuses() const {
   const Disks disks = ReadDisks();
-  std::map<GroupId, std::string> excuses;
+  std::map<GroupId, Loss> excuses;
   // A restored node forks only with its first write, which may follow the damage.
   if (std::ranges::any_of(disks, [](auto& one) { return !one.second.rows.bad_log_keys.empty(); })) {
     for (const GroupId group : members_.groups()) {
       if (const auto lost =
               FindLossInNewerBranch(CopiesOf(disks, group), invariants_.eras(), group))
-        excuses[group] = kLimitMergedWrite.Excuse("no usable copy is left of " + *lost);
+        excuses[group] = {Exempt::kMergedWrite, absl::StrCat("no usable copy is left of ", *lost,
+                                                             " of group ", group.value())};
     }
   }
   if (excuses_.empty()) return excuses;
@@ -151,24 +152,36 @@ std::map<GroupId, std::string> DataLoss::Excuses() const {
 
   for (const auto& [group, excuse] : excuses_) {
     if (excuse.empty() || !losses.contains(group)) continue;
-    const std::optional<ProductLimit> limit = LimitOfLoss(disks, group);
-    excuses[group] = limit ? limit->Excuse("no usable" + excuse) : "no intact" + excuse;
+    const Exempt limit = LimitOfLoss(disks, group);
+    if (limit == Exempt::kMergedWrite && MustRecoverFromRows(disks, group)) continue;
+    excuses[group] = {limit, (limit == Exempt::kLastCopy ? "no intact" : "no usable") + excuse};
   }
   return excuses;
 }
 
+bool DataLoss::MustRecoverFromRows(const Disks& disks, GroupId group) const {
+  const CopyContext context = ContextOf(group);
+  std::vector<DiskCopy> copies = CopiesOf(disks, group);
+  for (DiskCopy& copy : copies) {
+    if (HasDamagedState(copy) || !IsSureVoter(context, copy.node)) continue;
+    if (const CreatedLogs* const logs = invariants_.eras().PlainLogsOf({group, copy.state->era}))
+      FillGapsFromRows(disks.at(copy.node).rows, group, *logs, copy);
+  }
+  return !FindLoss(copies, context) && !FindLossInNewerBranch(copies, invariants_.eras(), group);
+}
+
 // Lifts one restriction of the product after the other.
-std::optional<ProductLimit> DataLoss::LimitOfLoss(const Disks& disks, GroupId group) const {
+Exempt DataLoss::LimitOfLoss(const Disks& disks, GroupId group) const {
   const std::vector<DiskCopy> copies = CopiesOf(disks, group);
-  if (FindLossInOlderBranch(copies, invariants_.eras(), group)) return std::nullopt;
+  if (FindLossInOlderBranch(copies, invariants_.eras(), group)) return Exempt::kLastCopy;
   CopyContext context = ContextOf(group);
   context.members.clear();
-  if (!FindLoss(copies, context)) return kLimitMergedWrite;
+  if (!FindLoss(copies, context)) return Exempt::kMergedWrite;
   context.counts_learners = true;
-  if (!FindLoss(copies, context)) return kLimitLearnerCopy;
+  if (!FindLoss(copies, context)) return Exempt::kLearnerCopy;
   context.voter_sets.clear();
-  if (!FindLoss(copies, context)) return kLimitUndecidedEntry;
-  return ExistsOnAnyDisks(disks, group) ? std::optional(kLimitOfflineCopy) : std::nullopt;
+  if (!FindLoss(copies, context)) return Exempt::kUndecidedEntry;
+  return ExistsOnAnyDisks(disks, group) ? Exempt::kOfflineCopy : Exempt::kLastCopy;
 }
 
 bool DataLoss::ExistsOnAnyDisks(const Disks& disks, GroupId group) const {
@@ -204,17 +217,17 @@ void DataLoss::CheckStatesAreKept() {
   }
 }
 
-std::map<GroupId, std::string> DataLoss::FindLimitsOfRebuild(ClusterVersion version) const {
+std::map<GroupId, DataLoss::Loss> DataLoss::FindLimitsOfRebuild(ClusterVersion version) const {
   const Disks disks = ReadDisks();
-  std::map<GroupId, std::string> found;
+  std::map<GroupId, Loss> found;
   for (const GroupId group : members_.groups()) {
     if (group == kSystemGroup || MustRebuild(disks, group, version)) continue;
     const std::string states = absl::StrCat("each usable state of group ", group.value());
     found[group] = version < kClusterVersion5
-                       ? kLimitOldClusterVersion.Excuse(
-                             states + " is damaged, and the cluster is below version 5")
-                       : kLimitChangedRows.Excuse(
-                             states + " has lost a row that no other holds in the same version");
+                       ? Loss{Exempt::kOldClusterVersion,
+                              states + " is damaged, and the cluster is below version 5"}
+                       : Loss{Exempt::kChangedRows,
+                              states + " has lost a row that no other holds in the same version"};
   }
   return found;
 }

@@ -2,7 +2,7 @@
 //
 // Model: the disks are read just before and just after each fault that can destroy data (sim/check/copies.h). A namespace is
 //   excused only if it could be rebuilt before and cannot after, so a loss that the nodes cause themselves is never excused.
-//   If the bytes still exist and the product cannot use them, the excuse names that limit (sim/check/limits.h).
+//   If the bytes still exist and the product cannot use them, the excuse names that limit (sim/check/exemptions.h).
 // Reported id: REPAIR-5.
 #pragma once
 #include <functional>
@@ -16,7 +16,6 @@
 #include "engine/ports.h"
 #include "sim/check/copies.h"
 #include "sim/check/invariants.h"
-#include "sim/check/limits.h"
 #include "sim/check/violation.h"
 #include "sim/shared/members.h"
 
@@ -30,6 +29,10 @@ class DataLoss {
     bool has_lost_states = false;
     // For `IsWithinBudget` alone: whether the node may not be able to use its state of a namespace.
     std::function<bool(GroupId)> may_discard;
+  };
+  struct Loss {
+    Exempt exemption;
+    std::string why;
   };
   // What a fault would make unreadable.
   struct Hit {
@@ -46,10 +49,11 @@ class DataLoss {
 
   // Calls `inject`, and records what it has destroyed.
   void Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject);
-  // By namespace: what was lost, and by which fault. Those that a copy in memory has saved since are left out.
-  std::map<GroupId, std::string> Excuses() const;
+  // By namespace: what was lost, and by which fault. Those that a copy in memory has saved since are left out,
+  // and so are entries that their rows give back.
+  std::map<GroupId, Loss> Excuses() const;
   // The namespaces whose damaged states no rebuild is sure to combine. Ask once the nodes have had their time.
-  std::map<GroupId, std::string> FindLimitsOfRebuild(ClusterVersion version) const;
+  std::map<GroupId, Loss> FindLimitsOfRebuild(ClusterVersion version) const;
   // Whether all disks together, those of stopped and removed nodes too, hold every namespace.
   bool HasAllData() const;
   void CheckStatesAreKept();
@@ -74,8 +78,9 @@ class DataLoss {
   CopyContext ContextOf(GroupId group) const;
   std::map<GroupId, std::string> FindLosses() const;
   bool ExistsOnAnyDisks(const Disks& disks, GroupId group) const;
-  // Why the product cannot use the bytes of a lost namespace; nullopt: they are gone.
-  std::optional<ProductLimit> LimitOfLoss(const Disks& disks, GroupId group) const;
+  // Why the product cannot use the bytes of a lost namespace; kLastCopy: they are gone.
+  Exempt LimitOfLoss(const Disks& disks, GroupId group) const;
+  bool MustRecoverFromRows(const Disks& disks, GroupId group) const;
   bool MustRebuild(const Disks& disks, GroupId group, ClusterVersion version) const;
 
   Verdicts& verdicts_;

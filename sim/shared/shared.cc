@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "sim/check/dates.h"
-#include "sim/check/over_budget.h"
 
 namespace quorate::sim {
 
@@ -106,25 +105,22 @@ bool Shared::MayDamage(std::size_t node) const {
 }
 
 bool Shared::MayFail(GroupId group, std::int64_t sent_ns) const {
-  return lost_groups.contains(group) ||
-         (split_vote_at.contains(group) && split_vote_at.at(group) >= sent_ns);
+  return IsLeftOut(group) || (split_vote_at.contains(group) && split_vote_at.at(group) >= sent_ns);
 }
 
-void Shared::BreakPromise(std::string_view why) {
-  if (config.checks.all_after_data_loss) return injected.Add("promise.broken");
-  must_serve_again = false;
-  if (std::exchange(promise_broken, true)) return;
-  broken_by =
-      std::string(why) + "; most checks were off from event " + std::to_string(verdicts.event());
-  verdicts.Ignore(config.checks.ignored | ChecksThatRestOnDisks());
-  injected.Add("promise.broken");
-  if (trace.textual()) trace.Say(broken_by);
+void Shared::Grant(Exempt id, GroupId group, std::string why) {
+  if (ExemptionOf(id).checks != "progress") {
+    if (!injected.counts().contains("promise.broken")) injected.Add("promise.broken");
+    if (config.checks.all_after_data_loss) return;
+    why += group == kEveryGroup ? "; most checks were off" : "; the checks of its data were off";
+    why += " from event " + std::to_string(verdicts.event());
+  }
+  if (trace.textual() && !is_record_void()) trace.Say(why);
+  verdicts.exemptions().Grant(id, group, why);
 }
 
-void Shared::BreakWritePromise(std::string_view why) {
-  if (promise_broken) return;
-  BreakPromise(why);
-  must_serve_again = promise_broken;
+bool Shared::MustServeAgain() const {
+  return is_record_void() && !verdicts.exemptions().Suspends(Check::kOldClusterServes, kEveryGroup);
 }
 
 }  // namespace quorate::sim

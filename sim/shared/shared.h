@@ -82,18 +82,21 @@ struct Shared {
   // Tells the invariants, if they are checked in this run.
   template <class Tell>
   void Watch(const Tell& tell) {
-    if (config.checks.invariants && !promise_broken) tell(invariants);
+    if (config.checks.invariants && !is_record_void()) tell(invariants);
   }
   // That check has to know every write.
   template <class Tell>
   void WatchConnections(const Tell& tell) {
-    if (config.checks.invariants && !promise_broken && !config.has_unrecorded_writes())
+    if (config.checks.invariants && !is_record_void() && !config.has_unrecorded_writes())
       tell(connections);
   }
-  // A fault has exceeded what the product promises to survive. Most checks end here, and the run is excused for this reason.
-  void BreakPromise(std::string_view why = kOverBudget);
-  // The same, but the cluster still has to serve again, unless another fault breaks a promise.
-  void BreakWritePromise(std::string_view why);
+  // The faults have exceeded what the product survives in this namespace, or in kEveryGroup.
+  void Grant(Exempt id, GroupId group, std::string why);
+  bool is_record_void() const { return verdicts.exemptions().is_record_void(); }
+  // Whether no progress is due of the namespace; kEveryGroup: of some.
+  bool IsLeftOut(GroupId group) const { return verdicts.exemptions().LeavesOut(group); }
+  // Whether old disks are the only reason that the record is void (OLD-7).
+  bool MustServeAgain() const;
   // Whether a request to the healed cluster may fail or time out: its namespace is lost, or an election that it has met
   // took several terms. I-19 limits those.
   bool MayFail(GroupId group, std::int64_t sent_ns) const;
@@ -138,14 +141,11 @@ struct Shared {
   Tally operations;
   ClientStatistics client_statistics{config};
   std::uint64_t events = 0;
-  bool promise_broken = false;
-  std::string broken_by;
-  bool must_serve_again = false;  // although the promise is broken
   bool has_restored_origins = false;
   // A state store is read for watches, leases, long reads or procedures, and not by a host.
   bool is_in_service = false;
   bool has_repairable_damage = false;             // has struck in this run
-  std::map<GroupId, std::string> lost_groups;     // left out of the healing, each with its excuse
+  std::set<GroupId> silenced_groups;              // see Phases::LeaveOutLostGroups
   std::map<GroupId, std::int64_t> split_vote_at;  // the last one since the healing
   // An injected error has failed a read of these states, and their host has not read them since the errors ended.
   std::set<std::pair<NodeId, GroupId>> unreadable_states;

@@ -6,7 +6,6 @@
 
 #include "sim/cases/step_recorder.h"
 #include "sim/check/black_box.h"
-#include "sim/check/limits.h"
 #include "sim/client/request_figures.h"
 #include "sim/history/jsonl.h"
 #include "sim/world/warnings.h"
@@ -45,13 +44,6 @@ Counters PassedOver(const Verdicts& verdicts) {
   return counters;
 }
 
-std::string ExcuseOfLostGroups(const Shared& shared) {
-  std::string text;
-  for (const auto& [group, excuse] : shared.lost_groups)
-    text += (text.empty() ? "" : "; ") + excuse;
-  return text;
-}
-
 std::string TextOf(const CheckFailure& failure) {
   std::string file = failure.file;
   const std::size_t slash = file.rfind('/');
@@ -73,11 +65,11 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   try {
     world.Run();
     // What clients saw is judged by what was acknowledged, which rests on the disks.
-    if (!shared.promise_broken && !world.given_up() && !config.has_unrecorded_writes())
+    if (!shared.is_record_void() && !world.given_up() && !config.has_unrecorded_writes())
       seen = CheckHistory(world, config);
   } catch (const RunAborted& aborted) {
     if (!shared.verdicts.found())
-      shared.verdicts.Report(shared.must_serve_again ? Check::kOldClusterServes : Check::kAssertion,
+      shared.verdicts.Report(shared.MustServeAgain() ? Check::kOldClusterServes : Check::kAssertion,
                              TextOf(aborted.failure));
   }
   result.checked = world.Checked();
@@ -134,14 +126,10 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   } else if (world.given_up()) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "given up after " + std::to_string(shared.events) + " events";
-  } else if (world.phases().excuse()) {
+  } else if (!shared.verdicts.exemptions().excuse().empty()) {
     result.verdict = Verdict::kExcused;
     result.certificate = world.phases().excuse();
-    result.excuse = Render(*result.certificate);
-    if (shared.data_loss.HasAllData()) result.excuse = kLimitLostQuorum.Excuse(result.excuse);
-  } else if (shared.promise_broken || !shared.lost_groups.empty()) {
-    result.verdict = Verdict::kExcused;
-    result.excuse = shared.promise_broken ? shared.broken_by : ExcuseOfLostGroups(shared);
+    result.excuse = shared.verdicts.exemptions().excuse();
   } else if (seen.unknown) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "the search for an order ran out of its budget";

@@ -136,7 +136,7 @@ TEST(StepRules, ARoundEndsWithItsLink) {
 TEST(StepRules, AForkMustBeNoticedAndItsLogKept) {
   for (const bool is_noticed : {false, true}) {
     Checked c(InMode(Mode::kEventual));
-    c.checks.AllowForks();
+    c.verdicts.exemptions().Grant(Exempt::kForkedLog, kGroup, "");
     c.Step(c.EntryFromPeer());
     const OriginPlace other{OriginSeq(1), Stamp(2), {}};
     const Input tip =

@@ -325,9 +325,9 @@ TEST(ShardReport, WhatIsNoneIsToldInOneLine) {
 TEST(ShardReport, EveryMemberIsNeededAndOfItsKind) {
   const Json whole = Json::parse(TextOf(40, 1, 2));
   // Written for people, and made anew.
-  const std::set<std::string> made_anew = {"exit_code",     "known_limits", "verdicts",
-                                           "missed_gates",  "coverage",     "not_reached",
-                                           "feature_pairs", "warnings",     "clients"};
+  const std::set<std::string> made_anew = {
+      "exit_code",   "known_limits",  "verdicts", "missed_gates", "coverage",
+      "not_reached", "feature_pairs", "warnings", "clients",      "known_losses"};
   for (const auto& [name, value] : whole.items()) {
     if (made_anew.contains(name) || name == "quorate_sim" || name == "shard") continue;
     Json without = whole;

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "sim/check/limits.h"
+#include "sim/check/exemptions.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
@@ -28,7 +28,8 @@ RunResult RunWith(const std::string& schedule, const RunSettings& settings = {})
 }
 std::string Summary(const RunResult& result) {
   if (result.violation) return result.violation->id + ": " + result.violation->what;
-  return result.verdict == Verdict::kPass ? "pass" : ProductLimit::NameIn(result.excuse);
+  const std::vector<const Exemption*> limits = LimitsNamedIn(result.excuse);
+  return limits.empty() ? NameOf(result.verdict) : std::string(limits.front()->name);
 }
 std::string Restore(int node) {
   return R"({"at":"3s","do":"old_image","for":"50ms","node":)" + std::to_string(node) + "}";
@@ -74,11 +75,12 @@ TEST(OldDisks, ARecoveryOrARevivalThatIsLateFails) {
             "OLD-7");
 }
 
-TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraExcusesTheRun) {
-  const RunResult result = RunWith(R"({"at":"1500ms","do":"switch_mode","to":"eventual"},
+TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraExcusesOnlyItsNamespace) {
+  RunResult result = RunWith(R"({"at":"1500ms","do":"switch_mode","to":"eventual"},
     {"at":"2s","do":"switch_mode","to":"strong"},)" +
-                                   Restore(3));
+                             Restore(3));
   EXPECT_EQ(Summary(result), "old-origins");
+  EXPECT_GT(result.checked["LIVE-3"], 0U) << "the rest of the cluster has to heal";
 }
 
 TEST(OldDisks, ARecoveryThatNeedsAWipedVoterExcusesTheRun) {

@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <string>
 
-#include "sim/check/over_budget.h"
+#include "sim/check/exemptions.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/schedule.h"
 #include "sim/scenario/script_text.h"
@@ -44,16 +44,15 @@ std::string FoundBy(const RunResult& result) {
 
 TEST(OverBudget, WhatRestsOnDisksIsJudgedUntilOneBreaksItsWordAndTheRestAlways) {
   const RunConfig config = Draw(ScenarioOf(Text(R"("network":{})")), 1);
-  const CheckSet owed = ChecksOwedByEachProcess();
+  const CheckSet owed = ~ChecksOf(ExemptionOf(Exempt::kUnnoticedLoss));
   EXPECT_TRUE(owed.any());
-  EXPECT_EQ(owed & ChecksThatRestOnDisks(), CheckSet());
   for (std::size_t i = 0; i < kChecks; ++i) {
     const auto check = static_cast<Check>(i);
     Shared before(config, 1, RunSettings{});
     before.verdicts.Report(check, "planted");
     EXPECT_TRUE(before.verdicts.found()) << IdOf(check);
     Shared after(config, 1, RunSettings{});
-    after.BreakPromise();
+    after.Grant(Exempt::kUnnoticedLoss, kEveryGroup, "planted");
     after.verdicts.Report(check, "planted");
     EXPECT_EQ(after.verdicts.found(), owed.test(i)) << IdOf(check);
   }
@@ -63,9 +62,41 @@ TEST(OverBudget, WhatWasPassedOverBeforeStaysPassedOver) {
   RunConfig config = Draw(ScenarioOf(Text(R"("network":{})")), 1);
   config.checks.ignored.set(static_cast<std::size_t>(Check::kSpoiledFrame));
   Shared shared(config, 1, RunSettings{});
-  shared.BreakPromise();
+  shared.Grant(Exempt::kUnnoticedLoss, kEveryGroup, "planted");
   shared.verdicts.Report(Check::kSpoiledFrame, "planted");
   EXPECT_FALSE(shared.verdicts.found());
+}
+
+TEST(Exemptions, TheTableNamesRealChecksAndFitsItsIds) {
+  for (const Exemption& one : AllExemptions())
+    EXPECT_TRUE(ChecksOf(one).any() || one.checks == "progress") << one.name;
+  EXPECT_EQ(ExemptionOf(Exempt::kMergedWrite).name, "merged-write");
+  EXPECT_EQ(ExemptionOf(Exempt::kLostQuorum).name, "lost-quorum");
+  EXPECT_EQ(ExemptionOf(Exempt::kForkedLog).name, "forked-log");
+}
+
+TEST(Exemptions, ALossSuspendsOnlyTheChecksOfItsNamespacesData) {
+  const auto is_found = [](Check check, GroupId group) {
+    Verdicts verdicts;
+    verdicts.exemptions().Grant(Exempt::kForkStart, GroupId(2), "why");
+    EXPECT_EQ(verdicts.exemptions().excuse(), "why (known loss: fork-start)");
+    EXPECT_EQ(verdicts.exemptions().LeavesOut(group), group == GroupId(2));
+    const Concerning about(verdicts, group);
+    verdicts.Report(check, "planted");
+    return verdicts.found();
+  };
+  EXPECT_FALSE(is_found(Check::kFate, GroupId(2)));
+  EXPECT_TRUE(is_found(Check::kFate, GroupId(3)));
+  EXPECT_TRUE(is_found(Check::kOneLeaderATerm, GroupId(2)));
+}
+
+TEST(Exemptions, AForkExcusesNothingAndEndsWithItsEra) {
+  Exemptions exemptions;
+  exemptions.Grant(Exempt::kForkedLog, GroupId(2), "", 1);
+  EXPECT_EQ(exemptions.excuse(), "");
+  EXPECT_TRUE(exemptions.Suspends(Check::kLagIsTrue, GroupId(2), 1));
+  EXPECT_FALSE(exemptions.Suspends(Check::kLagIsTrue, GroupId(2), 3));
+  EXPECT_FALSE(exemptions.Suspends(Check::kLagIsTrue, GroupId(3), 1));
 }
 
 // ---- what breaks a promise -------------------------------------------------------------------------------

@@ -49,6 +49,8 @@ class Checkers {
   StateMachineCheck machines{eras};
 
  private:
+  Verdicts& verdicts_;
+
   void MakeDurable(GhostNode& node, PersistSeq upto);
   void OnInput(const ObservedStep& step);
   void OnRequest(GhostNode& node, const ClientRequest& request);

@@ -15,8 +15,8 @@ namespace quorate::sim {
 
 class Reporter {
  public:
-  Reporter(Verdicts& verdicts, std::string prefix)
-      : verdicts_(verdicts), prefix_(std::move(prefix)) {}
+  Reporter(Verdicts& verdicts, std::string prefix, GroupId subject = kEveryGroup)
+      : verdicts_(verdicts), prefix_(std::move(prefix)), subject_(subject) {}
 
   // Counts the evaluation, reports a violation unless `holds`, and returns `holds`.
   template <class... Parts>
@@ -41,6 +41,7 @@ class Reporter {
 
   Verdicts& verdicts_;
   std::string prefix_;
+  GroupId subject_;
 };
 
 }  // namespace quorate::sim

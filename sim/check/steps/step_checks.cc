@@ -72,7 +72,8 @@ struct StepSplitter {
 
 ReplicaRules& StepSplitter::RulesOf(GroupId group) {
   if (const auto found = replicas.find(group); found != replicas.end()) return found->second;
-  const Reporter reporter(verdicts, absl::StrCat("n", node.value(), " g", group.value(), ": "));
+  const Reporter reporter(verdicts, absl::StrCat("n", node.value(), " g", group.value(), ": "),
+                          group);
   return replicas.emplace(group, ReplicaRules{reporter}).first->second;
 }
 
@@ -161,14 +162,11 @@ struct StepChecks::State {
   const Eras& eras;
   std::map<NodeId, StepSplitter> processes = {};
   std::map<EraId, CollectionLedger> ledgers = {};
-  bool may_have_forks = false;
 };
 
 StepChecks::StepChecks(Verdicts& verdicts, const Eras& eras)
     : state_(std::make_unique<State>(State{verdicts, eras})) {}
 StepChecks::~StepChecks() = default;
-
-void StepChecks::AllowForks() { state_->may_have_forks = true; }
 
 void StepChecks::OnBoot(const Recovered& recovered) {
   const NodeId node = recovered.identity.node;
@@ -192,16 +190,17 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
     const ReplicaBefore after = SummaryOf(*raft);
     const ReplicaBefore before = std::exchange(rules->before, after).value_or(after);
     const bool is_eventual = raft->mode().mode == Mode::kEventual;
-    const GroupStep step{rules->reporter,
-                         state_->eras,
-                         replica,
-                         *raft,
-                         is_eventual ? replica.era(group) : nullptr,
-                         before,
-                         input,
-                         rules->traffic,
-                         now,
-                         state_->may_have_forks};
+    const GroupStep step{
+        rules->reporter,
+        state_->eras,
+        replica,
+        *raft,
+        is_eventual ? replica.era(group) : nullptr,
+        before,
+        input,
+        rules->traffic,
+        now,
+        state_->verdicts.exemptions().Has(Exempt::kForkedLog, group, raft->mode().era)};
     rules->snapshots.OnStep(step);
     rules->leadership.OnStep(step);
     rules->proposals.OnStep(step);

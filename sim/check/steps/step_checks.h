@@ -25,8 +25,6 @@ class StepChecks {
   ~StepChecks();
 
   void OnBoot(const Recovered& recovered);
-  // Some node has returned with an old copy of its origin logs.
-  void AllowForks();
   // The replica's start counts as a `Wakeup`. Requires: it has not stopped.
   void OnStep(const Replica& replica, const Input& input, const Effects& effects, Now now);
 
