@@ -100,8 +100,8 @@ constexpr Exemption kExemptions[] = {
     {kRule, "no-revival", "runs with damage, a fork or a lying sync; new members", "OLD-7",
      "Each can stop a namespace by itself, and no node believes a member without the cluster's "
      "ID."},
-    {kRule, "unrecorded-writes", "runs in which programs or lock clients write",
-     "LIN-4 LIN-5 CONN-*", "These checks have to know every write."},
+    {kRule, "unrecorded-writes", "runs in which programs write", "LIN-4 LIN-5 CONN-*",
+     "These checks have to know every write."},
 };
 
 constexpr std::string_view kAllBut = "all but ";
