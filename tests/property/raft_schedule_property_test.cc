@@ -175,7 +175,10 @@ RC_GTEST_PROP(RaftSchedule, KeepsItsPromisesAndRecovers, ()) {
     led = led || cluster.LeaderOf() != NodeId();
   }
   cluster.Heal();
-  RC_ASSERT(Reaches(cluster, [&] { return cluster.LeaderOf() != NodeId(); }));
+  // A node that has long been without a leader refuses writes at once, until it hears one.
+  RC_ASSERT(Reaches(cluster, [&] {
+    return cluster.LeaderOf() != NodeId() && cluster.raft(NodeId(1)).leader() == cluster.LeaderOf();
+  }));
   const RequestId last = cluster.AskPut(NodeId(1), "last", "word");
   RC_ASSERT(Reaches(cluster, [&] { return cluster.AnswerTo(last) != nullptr; }));
   RC_ASSERT(cluster.AnswerTo(last)->outcome.kind == OutcomeKind::kDone);
