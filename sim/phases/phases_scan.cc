@@ -109,6 +109,10 @@ void Phases::ScanContents() {
       if (state == nullptr) continue;
       const absl::StatusOr<Digest> content = state->RecomputeDigest();
       if (!map.corrupt_keys().empty()) break;  // spoiled while it was read: nothing heals this disk
+      // An image brings back the damage that it had when it was taken.
+      if (absl::IsDataLoss(content.status()) && shared_.has_repairable_damage &&
+          shared_.verdicts.exemptions().Has(Exempt::kUnnoticedLoss, kEveryGroup))
+        continue;
       shared_.edges.OnContentDigest(
           NodeName(machine->id()) + " group " + std::to_string(one.first.value()), content,
           state->digest());
