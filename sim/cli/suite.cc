@@ -381,7 +381,11 @@ class Suite {
             DifferenceOfPrograms(first, RunTask(task)).value_or(Render(first.result.digest));
         return record;
       }
-      const absl::StatusOr<std::string> twin = DigestOfTwin(TwinOfRun(first));
+      // A trace must neither change a run nor crash, or a failure could not be explained.
+      constexpr std::uint64_t kMaxTracedEvents = 20'000;
+      TwinOf rerun = TwinOfRun(first);
+      if (first.result.events <= kMaxTracedEvents) rerun.options.emplace_back("--trace");
+      const absl::StatusOr<std::string> twin = DigestOfTwin(rerun);
       record.how = twin.ok() ? *twin : std::string(twin.status().message());
       return record;
     };

@@ -67,7 +67,9 @@ std::string CompareTraces(std::string_view first, std::string_view second) {
 absl::StatusOr<std::string> DigestOfTwin(const TwinOf& run) {
   const absl::StatusOr<ChildResult> twin = Replay(run, "--digest", FillOf(run.seed));
   if (!twin.ok()) return twin.status();
-  return twin->out.substr(0, twin->out.find('\n'));
+  std::string_view last;
+  for (std::string_view rest = twin->out; !rest.empty();) last = TakeLine(rest);
+  return std::string(last);
 }
 
 std::string FirstDifference(const TwinOf& run) {
