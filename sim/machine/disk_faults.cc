@@ -310,8 +310,7 @@ bool DiskFaults::OnStopped(StopReason reason) {
     MarkUnrepairable();
   const bool is_excused = Is(Hurt::kFailed) || Is(Hurt::kDamaged);
   if (may_be_damage && !is_excused) {
-    shared_.edges.OnGaveUpRepair(
-        id_, shared_.data_loss.has_happened() || !shared_.data_loss.Excuses().empty());
+    shared_.edges.OnGaveUpRepair(id_, shared_.data_loss.MayStop());
   } else {
     shared_.edges.OnStopped(id_, is_excused, reason);
   }

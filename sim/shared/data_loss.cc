@@ -159,6 +159,16 @@ std::map<GroupId, DataLoss::Loss> DataLoss::Excuses() const {
   return excuses;
 }
 
+bool DataLoss::MayStop() const {
+  if (!Excuses().empty()) return true;
+  const Disks disks = ReadDisks();
+  // A copy that has saved the namespace since may have come too late for this node.
+  return !excuses_.empty() && std::ranges::none_of(FindLosses(), [&](const auto& one) {
+    return LimitOfLoss(disks, one.first) == Exempt::kMergedWrite &&
+           MustRecoverFromRows(disks, one.first);
+  });
+}
+
 bool DataLoss::MustRecoverFromRows(const Disks& disks, GroupId group) const {
   const CopyContext context = ContextOf(group);
   std::vector<DiskCopy> copies = CopiesOf(disks, group);

@@ -57,7 +57,8 @@ class DataLoss {
   // Whether all disks together, those of stopped and removed nodes too, hold every namespace.
   bool HasAllData() const;
   void CheckStatesAreKept();
-  bool has_happened() const { return !excuses_.empty(); }
+  // Whether a node may give up a repair. It must not while rows can give an entry back, because its stop may lose them.
+  bool MayStop() const;
 
   void OnStateHit(NodeId node, const MapSpace& space) { hit_states_.emplace(node, space); }
   bool WasStateHit(NodeId node, const MapSpace& space) const {
