@@ -31,6 +31,11 @@ constexpr auto kExemptions = std::to_array<Exemption>({
     {"about", "describes the file"},
     {"weight", "describes the file"},
     {"aim", "aimed.json draws from all of it"},
+    {"cluster.options.max_rebuild_gaps", "a small value can make a repair impossible"},
+    {"cluster.options.max_recovery_row_bytes", "a small value can make a repair impossible"},
+    {"cluster.options.max_recovery_search_bytes", "a small value can make a repair impossible"},
+    {"cluster.options.max_markers", "the checks model no small value for absentees"},
+    {"cluster.options.max_marker_bytes", "the checks model no small value for absentees"},
     {"resolved", "a resolved scenario draws nothing"},
     {"script", "a resolved scenario draws nothing"},
     {"expect", "says how a run is judged, not what happens in it"},
@@ -71,6 +76,8 @@ bool IsUsed(const Scenario& scenario, std::size_t place) {
     return std::ranges::find(scenario.namespaces, Mode::kEventual, &NamespaceConfig::mode) !=
            scenario.namespaces.end();
   }
+  if (field.small != 0)
+    return IsUsed(scenario, static_cast<std::size_t>(FindField("cluster.options.small_limits")));
   if (std::holds_alternative<Special>(field.target)) return false;  // needs a rule above
   for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
     const auto drawn = Drawn(field, scenario.settings[place], seed);
