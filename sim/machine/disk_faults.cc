@@ -314,7 +314,10 @@ bool DiskFaults::OnStopped(StopReason reason) {
   } else {
     shared_.edges.OnStopped(id_, is_excused, reason);
   }
-  is_fatal_ = Is(Hurt::kDamaged) && (reason == StopReason::kDataLoss || !IsIntact());
+  // A write from before the healing can fail after it, and the core then counts on this node.
+  const bool is_late_error = disk_.healed && reason == StopReason::kStorageFailed;
+  is_fatal_ =
+      Is(Hurt::kDamaged) && (reason == StopReason::kDataLoss || (!IsIntact() && !is_late_error));
   return !is_fatal_;
 }
 
