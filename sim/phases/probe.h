@@ -52,6 +52,7 @@ class Probe {
   // Takes a result, and sends the next request. Returns what it still waits for.
   std::optional<std::string> Poll();
   GroupId group() const { return group_; }
+  NodeId node() const { return machine_.id(); }
 
  private:
   ClientRequestItem NextRequest();

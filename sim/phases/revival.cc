@@ -43,6 +43,9 @@ std::optional<std::string> Revival::Poll() {
   if (has_converged_) {
     std::optional<std::string> missing;
     for (Probe& probe : probes_) {
+      // A change of members may still have been running when the probes began.
+      const Raft* const leader = LeaderOf(probe.group());
+      if (leader != nullptr && !leader->configuration().IsVoter(probe.node())) continue;
       std::optional<std::string> awaited = probe.Poll();
       if (!missing) missing = std::move(awaited);
     }
