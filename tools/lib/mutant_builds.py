@@ -144,7 +144,8 @@ class Builds:
         return output
 
     def compile_patched(self, unit: Unit, sources: list[str], output: str) -> str:
-        unit = dataclasses.replace(unit, compiler=[*(word for word in unit.compiler if word != 'ccache'), '-O0'])
+        # A patch that removes a rule may leave a parameter unused.
+        unit = dataclasses.replace(unit, compiler=[*(word for word in unit.compiler if word != 'ccache'), '-O0', '-Wno-error'])
         if self.precompile and unit.output.startswith('engine/'):
             self.compile_once(unit, [PRECOMPILED_HEADER], 'common.h.gch', '-x', 'c++-header')
             # A name in the header may clash with one in a source that does not include it.
