@@ -47,11 +47,11 @@ std::string RecordText(const LogRecord& record) {
             return absl::StrCat(Show(r.group), " reset ", StartText(r.start));
           },
           [](const AppendOrigin& r) {
-            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
+            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", Render(r.origin),
                                 " append ", r.first.value(), "+", r.entries.size());
           },
           [](const DropOriginPrefix& r) {
-            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
+            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", Render(r.origin),
                                 r.skips ? " skip-to " : " drop-to ", r.upto.seq.value());
           },
           [](const DropGroup& r) { return absl::StrCat(Show(r.group), " drop-group"); },
@@ -61,12 +61,12 @@ std::string RecordText(const LogRecord& record) {
           [](const RepairEntries& r) {
             return absl::StrCat(Show(r.group), " repair ", r.first.value(), "+", r.entries.size());
           },
-          [](const AdoptOrigin& r) {
-            return absl::StrCat("adopt g", r.group.value(), " era=", r.era, " ", r.origin.value(),
-                                ":", r.place.seq.value());
+          [](const DeleteOrigin& r) {
+            return absl::StrCat("delete g", r.group.value(), " era=", r.era,
+                                " origin=", Render(r.origin));
           },
           [](const RepairOrigin& r) {
-            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
+            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", Render(r.origin),
                                 " repair ", r.before.seq.value() + 1, "+", r.entries.size());
           },
           [](const DropEra& r) { return absl::StrCat(Show(r.group), " drop era ", r.era); },
@@ -138,12 +138,12 @@ std::string EffectFields(const Effect& effect) {
                                 " stamp=", e.version.ord);
           },
           [](const MergeEntries& e) {
-            return absl::StrCat(" ", Show(e.group), " era=", e.era, " origin=", e.origin.value(),
+            return absl::StrCat(" ", Show(e.group), " era=", e.era, " origin=", Render(e.origin),
                                 " ", e.first.value(), "+", e.entries.size(), AfterText(e.after));
           },
           [](const ReadOrigin& e) {
             return absl::StrCat(" ", Show(e.group), " id=", e.id.value(), " era=", e.era,
-                                " origin=", e.origin.value(), " ", e.first.value(), "..",
+                                " origin=", Render(e.origin), " ", e.first.value(), "..",
                                 e.last.value(), " max_bytes=", e.max_bytes);
           },
           [](const RebuildStep& e) {
@@ -232,6 +232,8 @@ const char* NameOf(Refusal refusal) {
 
 const char* NameOf(StopReason reason) {
   switch (reason) {
+    case StopReason::kForked:
+      return "origin-forked";
     case StopReason::kDataLoss:
       return "data-loss";
     case StopReason::kStorageFailed:

@@ -71,7 +71,7 @@ struct MergeEntries {
   GroupId group;
   std::uint32_t era = 0;
   PersistSeq after;
-  OriginId origin;
+  WriterId origin;
   OriginSeq first;
   std::vector<OriginEntry> entries;
   Generation generation = {};
@@ -90,7 +90,7 @@ struct ReadOrigin {
   PortRequest id;
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginSeq first;
   OriginSeq last;
   std::size_t max_bytes = 0;
@@ -156,7 +156,7 @@ struct DropGeneration {
   PersistSeq after;
   friend bool operator==(const DropGeneration&, const DropGeneration&) = default;
 };
-enum class StopReason : std::uint8_t { kDataLoss, kStorageFailed };
+enum class StopReason : std::uint8_t { kDataLoss, kStorageFailed, kForked };
 const char* NameOf(StopReason reason);
 // The node serves nothing from now on.
 struct Stop {

@@ -12,7 +12,7 @@ bool IsAsRecovered(const StateMachine& machine, const RecoveredGroup& group) {
   return machine.applied() == group.applied && machine.mode() == group.mode &&
          std::all_of(group.origins.begin(), group.origins.end(), [&](const RecoveredOrigin& one) {
            return one.era != group.mode.era || (one.is_adopted && one.skipped) ||
-                  machine.merged().Of(one.origin) == one.merged;
+                  std::min(machine.merged().Of(one.origin), one.last.seq) == one.merged;
          });
 }
 

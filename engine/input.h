@@ -10,6 +10,7 @@
 #include "engine/base/time.h"
 #include "engine/eventual/clock.h"
 #include "engine/eventual/collect.h"
+#include "engine/eventual/coverage.h"
 #include "engine/eventual/options.h"
 #include "engine/late/state.h"
 #include "engine/peer/watermark.h"
@@ -104,7 +105,7 @@ struct OriginRead {
   PortRequest id;
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginPlace before;  // the first of `entries`
   std::vector<OriginEntry> entries;
   bool ok = true;
@@ -132,6 +133,7 @@ struct Applied {
   std::uint64_t next_expiry_ms = 0;  // the first that a row has; 0 = none has one
   bool has_history = false;
   LateState late = {};
+  Coverage coverage = {};
   friend bool operator==(const Applied&, const Applied&) = default;
 };
 struct QueryAnswer {
@@ -169,12 +171,13 @@ struct WasteFound {
 struct Merged {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginSeq upto;
   bool ok = true;
   Generation generation = {};
   Digest rows = {};  // of all of them, then
   std::uint64_t next_expiry_ms = 0;
+  std::vector<OriginAt> redo = {};  // `Coverage::redo`
   friend bool operator==(const Merged&, const Merged&) = default;
 };
 struct SnapshotOpened {
@@ -202,6 +205,8 @@ struct ChunkInstalled {
   std::uint64_t number = 0;
   bool ok =
       true;  // false: these bytes are no chunk, or the finished state is not what its digest says
+  VersionVector merged =
+      {};  // of a finished state with sealed logs; unlike its name, this has their table
   friend bool operator==(const ChunkInstalled&, const ChunkInstalled&) = default;
 };
 struct FlushedGroup {
@@ -225,6 +230,7 @@ struct GenerationSwitched {
   Digest rows = {};
   std::uint64_t next_expiry_ms = 0;
   LateState late = {};
+  Coverage coverage = {};
   friend bool operator==(const GenerationSwitched&, const GenerationSwitched&) = default;
 };
 

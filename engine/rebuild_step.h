@@ -48,7 +48,7 @@ struct Replay {
 };
 // Merges the next entries of an origin.
 struct Merge {
-  OriginId origin;
+  WriterId origin;
   std::vector<OriginEntry> entries;
   friend bool operator==(const Merge&, const Merge&) = default;
 };
@@ -80,7 +80,7 @@ using Operation = std::variant<ReadRows, Begin, CopyRows, SetTarget, Fill, Repla
 struct StatePosition {
   EntryId applied;
   ModeState mode = {};
-  VersionVector merged = {};
+  VersionVector merged = {};  // during a rebuild, without the entries that await a second merge
   friend bool operator==(const StatePosition&, const StatePosition&) = default;
 };
 

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "engine/eventual/coverage.h"
 #include "engine/eventual/origin_log.h"
 #include "engine/late/state.h"
 #include "engine/peer/watermark.h"
@@ -57,7 +58,7 @@ struct ResetLog {
 struct AppendOrigin {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginSeq first;
   std::vector<OriginEntry> entries;
   friend bool operator==(const AppendOrigin&, const AppendOrigin&) = default;
@@ -68,7 +69,7 @@ struct AppendOrigin {
 struct DropOriginPrefix {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginPlace upto;
   bool skips = false;
   friend bool operator==(const DropOriginPrefix&, const DropOriginPrefix&) = default;
@@ -112,19 +113,17 @@ struct RepairEntries {
 struct RepairOrigin {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginPlace before;
   std::vector<OriginEntry> entries;
   friend bool operator==(const RepairOrigin&, const RepairOrigin&) = default;
 };
-// The origin's log was of another branch. It is now empty and ends at `place`, and a snapshot is to stand for all its entries.
-// Needs cluster version 4.
-struct AdoptOrigin {
+// Deletes a whole log, which the state store holds durably: it is sealed, or its fallback writes are decided. Needs cluster version 7.
+struct DeleteOrigin {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;
-  OriginPlace place;
-  friend bool operator==(const AdoptOrigin&, const AdoptOrigin&) = default;
+  WriterId origin;
+  friend bool operator==(const DeleteOrigin&, const DeleteOrigin&) = default;
 };
 // Replaces the final watermarks of the earlier boots. From then on the store records this boot's count with every write.
 // Needs cluster version 7.
@@ -136,7 +135,7 @@ struct SetPastBoots {
 using LogRecord =
     std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
                  AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra, SetTimeFloor,
-                 MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin, SetPastBoots>;
+                 MarkRemoved, RepairEntries, RepairOrigin, DeleteOrigin, SetPastBoots>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -152,14 +151,14 @@ struct PlacedConfiguration {
 
 // What is there of an origin's log.
 struct RecoveredOrigin {
-  OriginId origin;
+  WriterId origin;
   OriginPlace dropped;  // the entries before are gone
   OriginPlace last;
   OriginSeq
       merged;  // what the map holds. Invariant: dropped <= merged <= last, or it has skipped some
   std::uint32_t era = 0;
   bool skipped = false;     // a state is to stand for some of the entries that are gone
-  bool is_adopted = false;  // by an AdoptOrigin
+  bool is_adopted = false;  // by the fork repair of releases 0.3.0 to 0.5.0
   friend bool operator==(const RecoveredOrigin&, const RecoveredOrigin&) = default;
 };
 
@@ -181,6 +180,8 @@ struct RecoveredGroup {
   bool is_restored = false;         // every member was restored from a copy: later entries are lost
   Revision restored_revision = {};  // if so, as of `applied`
   LateState late = {};              // as of `applied`
+  Coverage coverage = {};           // as of `applied`
+  bool has_tombstones = false;      // in an eventual era
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
 
@@ -188,9 +189,11 @@ struct RecoveredGroup {
 inline bool IsOfLiveEra(const RecoveredGroup& group, const RecoveredOrigin& origin) {
   return origin.era >= group.mode.era && ModeOfEra(group.mode, origin.era) == Mode::kEventual;
 }
-// Whether the origin's log has dropped entries that the state store held once and does not hold now.
+// Whether the origin's log has dropped entries that the state store held once and does not hold now. After an
+// unfinished fork repair, the state store holds other entries than the log.
 inline bool HasGap(const RecoveredGroup& group, const RecoveredOrigin& origin) {
-  return IsOfLiveEra(group, origin) && !origin.skipped && origin.merged < origin.dropped.seq;
+  return IsOfLiveEra(group, origin) && (!origin.skipped || origin.is_adopted) &&
+         origin.merged < origin.dropped.seq;
 }
 // Whether the logs have dropped entries that the state store does not hold, so that no replay can rebuild it.
 inline bool IsStateLost(const RecoveredGroup& group) {
@@ -210,7 +213,7 @@ struct Identity {
 struct RecoveredSizes {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin;  // 0: the group's Raft log
+  WriterId origin;  // 0: the group's Raft log
   std::vector<std::uint32_t> bytes;
   friend bool operator==(const RecoveredSizes&, const RecoveredSizes&) = default;
 };
@@ -226,6 +229,7 @@ struct Recovered {
   bool has_unreadable_entries = false;
   // Of the last SetPastBoots, and then the watermark of the last boot. Empty: the store does not count writes.
   std::vector<Watermark> past_boots = {};
+  std::uint32_t boot_nonce = 0;  // random; not stored
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

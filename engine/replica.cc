@@ -5,37 +5,22 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "engine/late/place_query.h"
 #include "engine/replica/status.h"
 #include "engine/request/eventual_requests.h"
 
 namespace quorate {
-namespace {
-
-// The receiver of an eventual state waits for tips that show its branches.
-void SendTipsWithChunk(ReplicaContext& context, EraTable& eras, const Raft& raft,
-                       const ChunkRead& chunk) {
-  EraSlot* const slot = eras.Current(context.groups, raft.group());
-  if (slot == nullptr || !raft.leads()) return;
-  for (const Progress& peer : raft.leadership()->peers) {
-    if (peer.chunk_read == chunk.id)
-      eras.Run(context, *slot,
-               [&](Era& era, EraContext& in) { era.core().schedule.SendTips(in, peer.node); });
-  }
-}
-
-}  // namespace
 
 Replica::Replica(const Recovered& recovered, const Options& options)
     : identity_(recovered.identity),
       boot_(Next(recovered.last_boot)),
+      boot_id_(BootIdOf(boot_, recovered.boot_nonce)),
       options_(options),
       groups_(recovered, boot_),
       heartbeats_(identity_.node),
       time_(recovered, options),
       removal_(recovered),
       boots_(recovered, options.max_past_boots),
-      has_seen_log_damage_(recovered.has_unreadable_entries) {
+      has_unreadable_entries_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
@@ -69,7 +54,7 @@ const Effects& Replica::Start(Now now) {
     groups_.Touch(id);
   }
   modes_.eras().StartAll(context);
-  if (has_seen_log_damage_) log_repair_.VerifyAll({context, modes_.eras()});
+  if (has_unreadable_entries_) log_repair_.VerifyAll({context, modes_.eras()});
   Settle(context);
   return EndStep();
 }
@@ -93,7 +78,7 @@ MonoTime Replica::NextWakeup() const {
                    modes_.eras().NextWakeup(), late_.NextWakeup(), drain_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
-                   log_repair_.NextWakeup(), fork_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
+                   log_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
                    disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup(),
                    fallback_.NextWakeup()});
 }
@@ -131,11 +116,13 @@ ReplicaContext Replica::ContextOf(StepContext& step) {
           time_.floor(),
           writes_.durable(),
           removal_.is_removed(),
-          late_};
+          late_,
+          boot_id_};
 }
 
 ReplicaView Replica::view() const {
-  return {identity_, options_, peers_, groups_, catalogue(), clock(), writes_.durable(), late_};
+  return {identity_, options_,          peers_, groups_, catalogue(),
+          clock(),   writes_.durable(), late_,  boot_id_};
 }
 
 // ---- inputs ----------------------------------------------------------------------------------------------------
@@ -165,7 +152,6 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         unreplicated_.SetHeadroom(in.headroom_bytes);
         if (in.space == space_) return;
         step.space = space_ = in.space;
-        late_.TouchGroups(context);
         budget_.RequestSweep();
         if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
         for (const GroupId group : groups_.Led())
@@ -176,8 +162,6 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         if (!fallback_.OnOriginRead(context, in)) OnOriginRead(context, in);
       },
       [&](const LogDamaged&) {
-        has_seen_log_damage_ = true;
-        late_.TouchGroups(context);
         log_repair_.VerifyAll({context, eras});
       },
       [&](const StateDamaged& in) {
@@ -205,7 +189,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const Applied& in) { OnApplied(context, in); },
       [&](const Answered& in) {
         if (!in.ok) return Halt(context, StopReason::kDataLoss);
-        if (strips_.OnAnswered(context, in) || conflicts_.OnAnswered(context, in)) return;
+        if (strips_.OnAnswered(context, eras, in) || conflicts_.OnAnswered(context, in)) return;
         if (!AnswerEventualReads(context, eras, in))
           forwarding_.OnQueryAnswered(context, in, fallback_);
       },
@@ -213,10 +197,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         InGroup(in.group, [&](Raft& raft) { raft.OnSnapshotOpened(step, in); });
       },
       [&](const ChunkRead& in) {
-        InGroup(in.group, [&](Raft& raft) {
-          SendTipsWithChunk(context, modes_.eras(), raft, in);
-          raft.OnChunkRead(step, in);
-        });
+        InGroup(in.group, [&](Raft& raft) { raft.OnChunkRead(step, in); });
       },
       [&](const ChunkInstalled& in) {
         InGroup(in.group, [&](Raft& raft) { raft.OnChunkInstalled(step, in); });
@@ -317,14 +298,10 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
         repair_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *request);
       } else if (const auto* repair = std::get_if<RepairReply>(&message.message)) {
         const Logs logs(context, modes_.eras());
-        if (IsPlaceQuery(repair->wanted)) {
-          drain_.OnPlace(context, frame.from, message.group, *repair);
-        } else if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair) &&
-                   !state_rebuild_.OnReply(logs, frame.from, message.group, *repair)) {
+        if (!state_rebuild_.OnReply(logs, frame.from, message.group, *repair))
           log_repair_.OnReply(logs, frame.from, message.group, *repair);
-        }
       } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
-        ForkRepair::OnOriginRequest(context, frame.from, *origin);
+        system_.OnOriginRequest(step, groups_.at(kSystemGroup), frame.from, *origin);
       } else if (const auto* query = std::get_if<ConflictsRequest>(&message.message)) {
         conflicts_.OnRequest(context, frame.from, message.group, *query);
       } else if (const auto* page = std::get_if<ConflictsReply>(&message.message)) {
@@ -364,7 +341,6 @@ void Replica::OnWakeup(ReplicaContext& context) {
   late_.OnTimer(context);
   drain_.OnTimer(context);
   modes_.eras().OnTimer(context);
-  fork_repair_.OnTimer({context, modes_.eras()});
   state_rebuild_.OnTimer({context, modes_.eras()}, log_repair_);
   digests_.OnTimer(context.step, groups_.all());
   forwarding_.OnTimer(context);
@@ -456,9 +432,7 @@ void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
     batch.anchor = GapAnchor{read.before, read.entries.front()};
   if (log_repair_.OnRead(logs, batch)) return;
   if (!read.ok && logs.BoundsOf(batch.log)) OnUnreadable(context, batch.log);
-  if (stopped_ || repair_server_.OnRead(logs, batch) || fork_repair_.OnRead(logs, batch) ||
-      state_rebuild_.OnRead(logs, batch))
-    return;
+  if (stopped_ || repair_server_.OnRead(logs, batch) || state_rebuild_.OnRead(logs, batch)) return;
   if (read.ok) return modes_.eras().OnOriginRead(context, read);
   if (batch.anchor) logs.ReadPastGap(batch.log, *batch.anchor);
 }
@@ -541,11 +515,13 @@ void Replica::Settle(ReplicaContext& context) {
       if (clock().verified()) expiry_.OnClockVerified(context);
       forwarding_.OnClockChanged(context);
     }
-    versions_.RaiseClusterVersion(context);
+    // Older releases can still repair a fork.
+    if (cluster_version() < options_.max_cluster_version && !has_fork())
+      versions_.RaiseClusterVersion(context);
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
-    drain_.Drive(context, /*may_keep_logs=*/!has_seen_log_damage_ && space_ != Space::kLow);
+    drain_.Drive(context);
   } while (groups_.has_unfinished() || !out_.events.touched.empty() ||
            !out_.events.eventual.empty());
   heartbeats_.TrackTouchedGroups(context);
@@ -576,7 +552,6 @@ void Replica::SettleGroups(ReplicaContext& context) {
 
 void Replica::DispatchEvents(ReplicaContext& context) {
   RaftEvents& events = out_.events;
-  if (std::exchange(events.has_found_fork, false)) fork_repair_.OnFork(context.step.now.mono);
   for (const NodeId leader : std::exchange(events.failed_leaders, {}))
     balancer_.OnLeadershipFailed(context.step, leader);
   if (events.catalogue_installed) {

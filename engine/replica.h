@@ -20,7 +20,6 @@
 #include "engine/mode/switch.h"
 #include "engine/options.h"
 #include "engine/record.h"
-#include "engine/repair/fork_repair.h"
 #include "engine/repair/log_repair.h"
 #include "engine/repair/repair_server.h"
 #include "engine/repair/state_rebuild.h"
@@ -66,6 +65,7 @@ class Replica {
   NodeId self() const { return identity_.node; }
   const Identity& identity() const { return identity_; }
   BootNumber boot() const { return boot_; }
+  WriterId writer() const { return view().writer(); }
   bool stopped() const { return stopped_.has_value(); }
   std::optional<StopReason> stop_reason() const { return stopped_; }
   // nullptr: no such group here (yet).
@@ -133,7 +133,8 @@ class Replica {
   const Removal& removal() const { return removal_; }
   const LateLogs& late() const { return late_; }
   const LogRepair& log_repair() const { return log_repair_; }
-  const ForkRepair& fork_repair() const { return fork_repair_; }
+  // Whether an origin log differs from that of a peer (engine/eventual/forks.h).
+  bool has_fork() const { return modes_.eras().HasFork(); }
   const StateRebuild& state_rebuild() const { return state_rebuild_; }
   const PeerTable& peers() const { return peers_; }
   const Options& options() const { return options_; }
@@ -177,6 +178,7 @@ class Replica {
 
   Identity identity_;
   BootNumber boot_;
+  BootId boot_id_;
   Options options_;
   PeerTable peers_;
   Outbox out_;
@@ -211,11 +213,10 @@ class Replica {
   Removal removal_;
   BootHistory boots_;
   LogRepair log_repair_;
-  ForkRepair fork_repair_;
   RepairServer repair_server_;
   StateRebuild state_rebuild_;
   RowServer row_server_;
-  bool has_seen_log_damage_ = false;
+  bool has_unreadable_entries_ = false;  // at boot
 };
 
 }  // namespace quorate

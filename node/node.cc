@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <random>
 #include <utility>
 #include <variant>
 
@@ -43,6 +44,7 @@ Recovered NumberedByDate(Recovered recovered, Now now) {
   const std::uint64_t date =
       static_cast<std::uint64_t>(std::max<std::int64_t>(now.wall.ns, 0) / 1'000'000);
   recovered.last_boot = std::max(recovered.last_boot, BootNumber(date));
+  recovered.boot_nonce = std::random_device()();
   return recovered;
 }
 
@@ -228,6 +230,15 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
 
 int Node::ReportStop(DamageProof& proof) {
   StopReason reason = *host_.replica().stop_reason();
+  if (reason == StopReason::kForked) {
+    journal_.Say(
+        "node.stopped",
+        {{"why",
+          "origin-forked: this node runs on an old copy of its disk or memory, and has written "
+          "eventual entries whose numbers its peers hold with other content. Its data is "
+          "unchanged. Keep the data directory, and see \"A forked log\" in the manual"}});
+    return kDataLost;
+  }
   absl::Status failure = log_.failure();
   failure.Update(flusher_.failure());
   failure.Update(stores_.map_kv->Write({}));  // a flush that has only just failed

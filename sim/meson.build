@@ -41,7 +41,6 @@ checker_dep = declare_dependency(link_with: checker_lib, dependencies: engine_de
 sim_batches = {
   'checks': [
     'check/black_box.cc',
-    'check/branches.cc',
     'check/catalogue_check.cc',
     'check/checked_kv.cc',
     'check/connections.cc',
@@ -53,6 +52,7 @@ sim_batches = {
     'check/eras.cc',
     'check/eras_clients.cc',
     'check/eras_disks.cc',
+    'check/era_coverage.cc',
     'check/era_rows.cc',
     'check/conflicts.cc',
     'check/eventual_txns.cc',
@@ -101,7 +101,7 @@ sim_batches = {
     'check/standstill.cc',
     'check/steps/collection_rules.cc',
     'check/steps/eventual_rules.cc',
-    'check/steps/fork_rules.cc',
+    'check/steps/seal_rules.cc',
     'check/steps/leadership_rules.cc',
     'check/steps/proposal_rules.cc',
     'check/steps/refusal_rules.cc',

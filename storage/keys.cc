@@ -18,6 +18,9 @@ void AppendNumber(std::uint64_t number, std::string& out) {
     out.push_back(static_cast<char>((number >> (8 * i)) & 0xffu));
 }
 
+// It sorts after every number, so the keys of a later boot follow those without a boot ID.
+constexpr char kBootFollows = '\xff';
+
 std::uint64_t ReadNumber(Decoder& in,
                          std::uint64_t most = std::numeric_limits<std::uint64_t>::max()) {
   const int width = in.U8();
@@ -60,9 +63,13 @@ std::string EraPrefix(GroupId group, std::uint32_t era) {
   return key;
 }
 
-std::string OriginEntryKey(GroupId group, std::uint32_t era, OriginId origin, OriginSeq seq) {
+std::string OriginEntryKey(GroupId group, std::uint32_t era, WriterId origin, OriginSeq seq) {
   std::string key = EraPrefix(group, era);
-  AppendNumber(origin.value(), key);
+  AppendNumber(origin.origin.value(), key);
+  if (origin.boot != BootId()) {
+    key += kBootFollows;
+    AppendNumber(origin.boot.value(), key);
+  }
   AppendNumber(seq.value(), key);
   return key;
 }
@@ -101,6 +108,11 @@ std::optional<LogKey> ParseLogKey(std::string_view key) {
           static_cast<std::uint32_t>(ReadNumber(in, std::numeric_limits<std::uint32_t>::max()));
       parsed.origin = OriginId(
           static_cast<OriginId::rep>(ReadNumber(in, std::numeric_limits<OriginId::rep>::max())));
+      if (key.substr(key.size() - in.left()).starts_with(kBootFollows)) {
+        in.U8();
+        parsed.origin.boot = BootId(ReadNumber(in));
+        if (parsed.origin.boot == BootId()) in.Fail();
+      }
       parsed.seq = OriginSeq(ReadNumber(in));
       break;
   }

@@ -16,7 +16,7 @@
 //           13 group        origins, and the mode acted in
 //           14 group        outline: terms and configurations of the entries (format 4)
 //           20 group generation index   entry
-//           21 group era origin number   entry of an origin's log
+//           21 group era origin [ff boot] number   entry of an origin's log; a boot ID from format 7 on
 //
 // Invariants: one key has one spelling; the parts of a key are found again (`Parse…`).
 // Errors: `Parse…` returns nullopt for bytes that are no such key.
@@ -26,6 +26,7 @@
 #include <string>
 #include <string_view>
 
+#include "engine/base/writer_id.h"
 #include "engine/map_port.h"
 
 namespace quorate {
@@ -39,7 +40,7 @@ inline constexpr std::uint8_t kVersion4LogFormat = 4;
 inline constexpr std::uint8_t kVersion5LogFormat = 5;
 // Likewise from cluster version 6, for release 0.4.0.
 inline constexpr std::uint8_t kVersion6LogFormat = 6;
-// From cluster version 7: counts of writes, and the recovery flag of the hard state.
+// From cluster version 7: counts of writes, the recovery flag of the hard state, and a log for each boot.
 inline constexpr std::uint8_t kVersion7LogFormat = 7;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
@@ -70,7 +71,7 @@ std::string GroupKey(LogTag tag, GroupId group);
 std::string EntryKey(GroupId group, Generation generation, Index index);
 // What the keys of all entries of an era begin with.
 std::string EraPrefix(GroupId group, std::uint32_t era);
-std::string OriginEntryKey(GroupId group, std::uint32_t era, OriginId origin, OriginSeq seq);
+std::string OriginEntryKey(GroupId group, std::uint32_t era, WriterId origin, OriginSeq seq);
 
 struct LogKey {
   LogTag tag;
@@ -78,7 +79,7 @@ struct LogKey {
   Generation generation;  // kEntry
   Index index;            // kEntry
   std::uint32_t era = 0;  // kOriginEntry, and so on
-  OriginId origin = {};
+  WriterId origin = {};
   OriginSeq seq = {};
   friend bool operator==(const LogKey&, const LogKey&) = default;
 };

@@ -147,7 +147,7 @@ std::string EncodeOrigins(const OriginsRow& all) {
   out.Varint(all.origins.size());
   for (const OriginRow& row : all.origins) {
     out.Varint(row.era);
-    out.Varint(row.origin.value());
+    Encode(row.origin, out);
     EncodePlace(row.dropped, out);
     EncodePlace(row.last, out);
     out.U8(static_cast<std::uint8_t>((row.skipped ? 1 : 0) | (row.is_adopted ? 2 : 0)));
@@ -165,12 +165,9 @@ std::optional<OriginsRow> DecodeOrigins(std::string_view content) {
   for (std::uint64_t i = 0; i < count && in.ok(); ++i) {
     OriginRow row;
     const std::uint64_t era = in.Varint();
-    const std::uint64_t origin = in.Varint();
-    if (era > std::numeric_limits<std::uint32_t>::max() ||
-        origin > std::numeric_limits<OriginId::rep>::max())
-      in.Fail();
+    row.origin = DecodeWriter(in);
+    if (era > std::numeric_limits<std::uint32_t>::max()) in.Fail();
     row.era = static_cast<std::uint32_t>(era);
-    row.origin = OriginId(static_cast<OriginId::rep>(origin));
     row.dropped = DecodePlace(in);
     row.last = DecodePlace(in);
     const std::uint8_t flags = in.U8();

@@ -62,7 +62,7 @@ std::optional<TailRow> DecodeTailRow(std::string_view content);
 // How far an origin's log goes in an era. The chain of its last entry stands for all of them.
 struct OriginRow {
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   OriginPlace dropped;
   OriginPlace last;
   bool skipped = false;     // a state is to stand for some of what was dropped

@@ -1,17 +1,16 @@
 // engine/eventual/apply_gate.h — holds back a Raft entry until the state has merged the origin entries that it names.
 //
 // Model: `Collect`, `Release` and the entry that completes a switch each name a vector. A replica applies such an entry
-//   only after it has merged that vector, so all replicas apply it to the same rows. One entry waits at a time.
+//   only after it has merged that vector, and has no second merge pending (coverage.h). So all replicas apply it to the same
+//   rows. One entry waits at a time.
 // Invariants: an entry waits only while there is a state.
 #pragma once
 #include <cstdint>
 #include <optional>
 #include <utility>
 
-#include "engine/eventual/branch_tracker.h"
 #include "engine/eventual/local_state.h"
 #include "engine/eventual/log_set.h"
-#include "engine/eventual/peer_reports.h"
 
 namespace quorate {
 
@@ -32,13 +31,15 @@ class ApplyGate {
   };
 
   void Hold(Entry entry) { waiting_ = std::move(entry); }
-  Verdict Check(const LogSet& logs, const PeerReports& reports, const BranchTracker& branches,
-                const LocalState& state);
+  Verdict Check(const LogSet& logs, const LocalState& state) const;
+  // Whether the peer has applied the waiting entry, but no longer offers what this node lacks for it.
+  bool IsOutOfReach(const LogSet& logs, const EraHave& report) const;
   // Lets Raft apply the entry, and returns it. Requires: the verdict was kApply.
   Entry Pass(EraContext& context);
   // The state that the entry waited for is gone.
   void Cancel() { waiting_.reset(); }
-  void OnBranchAdopted(OriginId origin) { released_ = WithoutOrigin(released_, origin); }
+  // The state says that so much was released, perhaps before this boot.
+  void OnCovered(const VersionVector& covered) { released_.Join(covered); }
 
   const std::optional<Entry>& waiting() const { return waiting_; }
   // All that the passed entries have named. A majority holds it.

@@ -14,6 +14,7 @@
 //   that whoever counts only members that have come as far as itself counts no majority that lacks what was released before.
 // Model: `Strip{era, end}` takes the values of the rows before `end` in the expiry index, also of those that arrive later.
 //   It leaves stubs (rows/row.h), so it needs no promises, and works while a member is unreachable.
+// From cluster version 7 on, all three also maintain the coverage (coverage.h), and a `Release` may seal logs (log_sealer.h).
 // Stored and sent: do not change the layout. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
 #include <algorithm>
@@ -24,6 +25,7 @@
 #include <utility>
 
 #include "engine/eventual/clock.h"
+#include "engine/eventual/coverage.h"
 #include "engine/eventual/options.h"
 #include "engine/eventual/vector.h"
 
@@ -61,6 +63,7 @@ struct Collect {
   VersionVector needs;  // covers every entry of the era up to that stamp
   WasteEnd end = {};
   bool stores_horizon = false;  // in the meta row; from cluster version 6 on
+  WriterList named = {};        // each voter's writer; from cluster version 7 on
   friend bool operator==(const Collect&, const Collect&) = default;
 };
 
@@ -72,7 +75,9 @@ inline std::string Encode(const Collect& collect) {
   Encode(collect.needs, encoder);
   encoder.Bytes(collect.end.deleted);
   encoder.Bytes(collect.end.over);
-  if (collect.stores_horizon) encoder.U8(1);
+  if (!collect.stores_horizon) return out;
+  encoder.U8(1);
+  if (!collect.named.empty()) Encode(collect.named, encoder);
   return out;
 }
 
@@ -86,6 +91,10 @@ inline std::optional<Collect> DecodeCollect(std::string_view bytes) {
   collect.end.over = decoder.Bytes();
   collect.stores_horizon = decoder.left() > 0;
   if (collect.stores_horizon && decoder.U8() != 1) decoder.Fail();
+  if (decoder.left() > 0) {
+    collect.named = DecodeWriters(decoder);
+    if (collect.named.empty()) decoder.Fail();
+  }
   if (!decoder.done()) return std::nullopt;
   return collect;
 }
@@ -93,6 +102,8 @@ inline std::optional<Collect> DecodeCollect(std::string_view bytes) {
 struct Strip {
   std::uint32_t era = 0;
   std::string end;  // a key of Table::kExpiry
+  // From cluster version 7 on: whether rows before the horizon go without a stub. That starts a second merge.
+  std::optional<bool> may_delete = {};
 };
 
 inline std::string Encode(const Strip& strip) {
@@ -100,12 +111,18 @@ inline std::string Encode(const Strip& strip) {
   Encoder encoder(out);
   encoder.U32(strip.era);
   encoder.Bytes(strip.end);
+  if (strip.may_delete) encoder.U8(*strip.may_delete ? 1 : 0);
   return out;
 }
 
 inline std::optional<Strip> DecodeStrip(std::string_view bytes) {
   Decoder decoder(bytes);
   Strip strip{decoder.U32(), std::string(decoder.Bytes())};
+  if (decoder.left() > 0) {
+    const std::uint8_t flag = decoder.U8();
+    if (flag > 1) decoder.Fail();
+    strip.may_delete = flag == 1;
+  }
   if (!decoder.done() || strip.end.size() < sizeof(std::uint64_t)) return std::nullopt;
   return strip;
 }
@@ -113,6 +130,11 @@ inline std::optional<Strip> DecodeStrip(std::string_view bytes) {
 struct Release {
   std::uint32_t era = 0;
   VersionVector upto;
+  // The others need cluster version 7.
+  bool covers = false;                // the state records `upto` as covered
+  std::vector<OriginEnd> seals = {};  // each within `upto`
+  std::uint64_t kept_ends = 0;        // of each origin, in the table of sealed logs; 0: all
+  bool changes_table() const { return !seals.empty() || kept_ends > 0; }
   friend bool operator==(const Release&, const Release&) = default;
 };
 
@@ -121,6 +143,9 @@ inline std::string Encode(const Release& release) {
   Encoder encoder(out);
   encoder.U32(release.era);
   Encode(release.upto, encoder);
+  if (!release.covers) return out;
+  Encode(release.seals, encoder);
+  encoder.Varint(release.kept_ends);
   return out;
 }
 
@@ -129,6 +154,11 @@ inline std::optional<Release> DecodeRelease(std::string_view bytes) {
   Release release;
   release.era = decoder.U32();
   release.upto = DecodeVector(decoder);
+  release.covers = decoder.left() > 0;
+  if (release.covers) {
+    release.seals = DecodeOriginEnds(decoder);
+    release.kept_ends = decoder.Varint();
+  }
   if (!decoder.done()) return std::nullopt;
   return release;
 }

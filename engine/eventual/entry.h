@@ -1,6 +1,6 @@
 // engine/eventual/entry.h — one entry of an origin's log: writes of an eventual era that take effect together.
 //
-// Model: an entry is named by its dot (namespace, era, origin, seq) and stamped by its origin's clock, so that all of its
+// Model: an entry is named by its dot (namespace, era, writer, seq) and stamped by its origin's clock, so that all of its
 //   writes have the version {era, stamp, origin}. A write puts a row or deletes one, and names the version that
 //   stood there at its origin: what it knew of. A dot's bytes never change; `ChainOf` runs over an origin's entries,
 //   so that two logs that differ anywhere differ from there on.
@@ -20,6 +20,7 @@
 
 #include "absl/container/inlined_vector.h"
 #include "engine/base/payload.h"
+#include "engine/base/writer_id.h"
 #include "engine/eventual/clock.h"
 #include "engine/rows/row_version.h"
 
@@ -34,8 +35,9 @@ struct OriginEntry {
 // In memory and in messages, in bytes.
 inline std::size_t CostOf(const OriginEntry& entry) { return entry.payload.size() + sizeof(Stamp); }
 
-inline Version VersionOf(std::uint32_t era, OriginId origin, Stamp stamp) {
-  return {.era = era, .ord = stamp.value(), .origin = origin.value()};
+// A version has no boot ID, so two boots of a node can issue the same one (merge.h).
+inline Version VersionOf(std::uint32_t era, WriterId writer, Stamp stamp) {
+  return {.era = era, .ord = stamp.value(), .origin = writer.origin.value()};
 }
 
 // Of two rows of a key in an eventual era, the one with the greater rank wins. A refresh keeps the version of the value.

@@ -12,17 +12,11 @@ namespace quorate {
 namespace {
 
 // The entries up to `to` were released, so no peer has to keep them. Returns whether the log has skipped them.
-bool SkipReleased(EraContext& context, EraCore& core, NodeId from, OriginId origin,
+bool SkipReleased(EraContext& context, EraCore& core, NodeId from, WriterId origin,
                   const OriginPlace& to) {
-  if (origin == core.logs.own()) {
-    core.branches.OnOwnEntriesLost(context, origin);
-    return false;
-  }
-  if (to.stamp <= core.logs.at(origin).last().stamp) {
-    core.branches.OnFork(context, core.logs, core.schedule, from, origin);
-    return false;
-  }
-  if (core.branches.forks().Has(origin)) return false;  // it may be the only copy of its branch
+  if (origin == core.logs.own()) return false;
+  if (to.stamp <= core.logs.at(origin).last().stamp) core.forks.Add(context, from, origin);
+  if (core.forks.Has(origin)) return false;  // these entries may be the only copy
   if (!context.may_skip || (context.only_wanted && to.seq > core.state.wanted().Of(origin)))
     return false;
   if (!context.has_space) {  // the snapshot would not fit either
@@ -53,15 +47,19 @@ std::span<const OriginEntry> PrefixWithinDiskSpace(const EraContext& context,
   return {entries.begin(), std::find_if_not(entries.begin(), entries.end(), fits)};
 }
 
-// The others are fetched again once the node knows what it needs. Those that an incoming snapshot has merged pass the
-// fence: its sender holds them, so no cut leaves them out.
+// The others are fetched again once the node knows what it needs. Those that an incoming snapshot has merged, or that the waiting
+// Raft entry needs, pass the fence: a leader has held them, so no cut leaves them out.
 std::span<const OriginEntry> PrefixWithinFence(const EraContext& context, const EraCore& core,
-                                               OriginId origin,
+                                               WriterId origin,
                                                std::span<const OriginEntry> entries) {
   if (!core.fence.is_fenced() && !context.only_wanted) return entries;
   OriginSeq limit = core.state.wanted().Of(origin);
-  if (!context.only_wanted) limit = std::max(limit, core.fence.LimitOf(origin));
-  const std::uint64_t count = limit.value() - std::min(limit, core.logs.have().Of(origin)).value();
+  if (!context.only_wanted) {
+    limit = std::max(limit, core.fence.cut().Of(origin));
+    if (core.gate.waiting()) limit = std::max(limit, core.gate.waiting()->needs.Of(origin));
+  }
+  const OriginSeq end = core.logs.at(origin).last().seq;
+  const std::uint64_t count = limit.value() - std::min(limit, end).value();
   return entries.first(std::min<std::size_t>(entries.size(), count));
 }
 
@@ -90,22 +88,26 @@ std::size_t AdmitEntries(EraContext& context, EraCore& core, std::span<const Ori
 void EntryReceiver::OnEntries(EraContext& context, EraCore& core, NodeId from,
                               const EraEntries& message) {
   Peer& peer = RecordOfPeer(peers_, from);
-  const OriginId origin = message.origin;
-  const OriginLog& log = core.logs.Open(origin);
+  const WriterId origin = message.origin;
+  const OriginSeq sealed = core.logs.have().SealedEndOf(origin).seq;
+  if (sealed != OriginSeq() &&
+      message.before.seq.value() + message.entries.size() <= sealed.value())
+    return core.schedule.Request(from);
+  const OriginLog& log = OpenLog(context, core, origin);
   if (message.oldest) {
     const bool must_skip = message.before.seq > log.last().seq;
     if (must_skip && !SkipReleased(context, core, from, origin, message.before)) return;
     if (message.entries.empty()) return;
   }
   if (message.entries.empty() && message.before.seq > OriginSeq())  // the reply to a fork, below
-    return core.branches.OnFork(context, core.logs, core.schedule, from, origin);
+    return core.forks.Add(context, from, origin);
   switch (log.Look(message.before, message.entries)) {
     case OriginLog::Fit::kMalformed:
       ++context.out.malformed;
       return;
     case OriginLog::Fit::kForked:
-      core.branches.OnFork(context, core.logs, core.schedule, from, origin);
-      // The sender cannot see the fork if its branch is the longer one. A message without entries tells it.
+      core.forks.Add(context, from, origin);
+      // The sender cannot see the fork if its log is the longer one. A message without entries tells it.
       context.out.tells.push_back({.to = from,
                                    .after = log.WriteOf(log.last().seq),
                                    .message = EraEntries{origin, log.last(), {}}});
@@ -117,7 +119,7 @@ void EntryReceiver::OnEntries(EraContext& context, EraCore& core, NodeId from,
       core.schedule.Request(from);
       break;
     case OriginLog::Fit::kNext:
-      if (origin == core.logs.own()) return core.branches.OnOwnEntriesLost(context, origin);
+      if (origin == core.logs.own()) return;  // the sender's report ends its use as the own log
       if (!AppendNew(context, core, peer, message)) return;
       break;
   }
@@ -129,9 +131,9 @@ void EntryReceiver::OnEntries(EraContext& context, EraCore& core, NodeId from,
 
 bool EntryReceiver::AppendNew(EraContext& context, EraCore& core, Peer& peer,
                               const EraEntries& message) {
-  const OriginId origin = message.origin;
+  const WriterId origin = message.origin;
   core.reports.RecordEntries(peer.node, message);
-  const std::size_t known = core.logs.have().Of(origin).value() - message.before.seq.value();
+  const std::size_t known = core.logs.at(origin).last().seq.value() - message.before.seq.value();
   std::span<const OriginEntry> entries =
       PrefixWithinDiskSpace(context, std::span(message.entries).subspan(known));
   if (entries.empty()) {
@@ -158,13 +160,21 @@ void EntryReceiver::Refetch(EraCore& core, const PeerReport& report) {
       report.is_up && !core.logs.have().Covers(report.have);
 }
 
+void EntryReceiver::OnFirstReport(const EraCore& core, const PeerReport& report) {
+  const WriterId writer = report.last.writer;
+  for (const OriginAt& at : report.have.origins()) {
+    if (at.origin.origin == writer.origin && at.origin != writer && !core.logs.have().Holds(at))
+      RecordOfPeer(peers_, report.node).is_pull_due = true;
+  }
+}
+
 // The peers that hold more take turns, because the one that holds most may be unreachable.
 void EntryReceiver::OnTimer(const EraContext& context, const EraCore& core) {
   if (context.now < check_at_) return;
   check_at_ = context.now + context.options.notice * 2;
   const VersionVector& have = core.logs.have();
   const std::vector<PeerReport>& reports = core.reports.peers();
-  std::set<OriginId> stalled;
+  std::set<WriterId> stalled;
   for (const PeerReport& report : reports) {
     if (!report.is_up) continue;
     for (const OriginAt& at : report.have.origins()) {
@@ -174,7 +184,7 @@ void EntryReceiver::OnTimer(const EraContext& context, const EraCore& core) {
   }
   held_at_last_check_ = have;
   for (Peer& peer : peers_) peer.is_pull_in_flight = false;  // it counts as lost
-  for (const OriginId origin : stalled) {
+  for (const WriterId origin : stalled) {
     for (std::size_t i = 0; i < reports.size(); ++i) {
       const PeerReport& report = reports[(rotation_ + i) % reports.size()];
       if (!report.is_up || report.have.Of(origin) <= have.Of(origin)) continue;
@@ -193,8 +203,10 @@ void EntryReceiver::SendPull(EraContext& context, const EraCore& core, NodeId no
   if (!core.state.MayReport() && !awaits_snapshot) return;
   peer.is_pull_due = false;
   peer.is_pull_in_flight = true;
-  context.out.tells.push_back(
-      {.to = node, .after = PersistSeq(), .message = EraPull{core.logs.have()}});
+  EraPull pull{core.logs.have()};
+  // The peer may not know yet which logs are sealed.
+  for (const OriginAt& at : core.reports.Find(node)->have.origins()) pull.have.List(at.origin);
+  context.out.tells.push_back({.to = node, .after = PersistSeq(), .message = std::move(pull)});
 }
 
 void EntryReceiver::ArmTimer(const EraContext& context, const EraCore& core) {

@@ -21,6 +21,8 @@ class EntryReceiver {
   void OnEntries(EraContext& context, EraCore& core, NodeId from, const EraEntries& message);
   // Entries that were refused may be acceptable now, so the peer is to send them again.
   void Refetch(EraCore& core, const PeerReport& report);
+  // The peer may have restarted. It pushes only its new log, so the rest of its former ones is pulled at once.
+  void OnFirstReport(const EraCore& core, const PeerReport& report);
   // Plans pulls for the origins that have made no progress since the last call.
   void OnTimer(const EraContext& context, const EraCore& core);
 

@@ -8,7 +8,7 @@ namespace quorate {
 namespace {
 
 struct EntriesToSend {
-  OriginId origin;
+  WriterId origin;
   OriginSeq after;
   std::size_t max_entries = 0;
   bool is_pulled = false;
@@ -45,22 +45,27 @@ std::size_t SendEntries(EraContext& context, EraCore& core, NodeId to, const Ent
 
 void EntrySender::OnLinkDown(NodeId node) { RecordOfPeer(peers_, node).pulls.clear(); }
 
-void EntrySender::OnPull(const EraCore& core, NodeId from, const EraPull& pull) {
+void EntrySender::OnPull(const EraOptions& options, const EraCore& core, NodeId from,
+                         const EraPull& pull) {
   Peer& peer = RecordOfPeer(peers_, from);
-  const OriginId own = core.logs.own();
+  VersionVector have = pull.have;
+  have.Resolve(core.logs.have());
+  const WriterId own = core.logs.own();
   const OriginSeq held = core.reports.Find(from)->have.Of(own);
-  const bool pushes_fail = peer.window.OnPull(pull.have.Of(own), held);
+  const bool pushes_fail = peer.window.OnPull(have.Of(own), held);
+  std::map<OriginId, std::uint64_t> bytes;  // an origin can have many logs
   for (const auto& [origin, log] : core.logs.all()) {
     // A peer that has skipped entries of the own log acknowledges none of it until it has a snapshot, so it has to pull.
     const bool is_pushed = origin == own && !pushes_fail && held >= log.dropped().seq;
-    if (is_pushed || log.last().seq <= pull.have.Of(origin)) continue;
-    // The peer would skip entries that others keep.
-    if (core.branches.AwaitsBranch(core.logs, origin)) continue;
-    peer.pulls[origin] = pull.have.Of(origin);
+    const OriginSeq after = have.Of(origin);
+    if (is_pushed || log.last().seq <= after) continue;
+    if (bytes[origin.origin] >= options.max_in_flight_bytes) continue;
+    bytes[origin.origin] += std::min<std::uint64_t>(log.BytesAfter(after), options.max_bytes);
+    peer.pulls[origin] = after;
   }
 }
 
-void EntrySender::OnLogRead(EraContext& context, EraCore& core, OriginId origin,
+void EntrySender::OnLogRead(EraContext& context, EraCore& core, WriterId origin,
                             const OriginPlace& before, const std::vector<OriginEntry>& entries) {
   // After damaged entries only the sequence number is known, and a peer needs the chain digest.
   if (before.seq > OriginSeq() && before.stamp == Stamp()) return;
@@ -72,7 +77,7 @@ void EntrySender::OnLogRead(EraContext& context, EraCore& core, OriginId origin,
     const auto tip = report.tips.find(origin);
     if (tip != report.tips.end() && tip->second.last.seq == before.seq &&
         tip->second.last != before)
-      core.branches.OnFork(context, core.logs, core.schedule, report.node, origin);
+      core.forks.Add(context, report.node, origin);
     Peer& peer = RecordOfPeer(peers_, report.node);
     const auto pull = peer.pulls.find(origin);
     const bool is_pulled = pull != peer.pulls.end() && pull->second == before.seq;
@@ -87,10 +92,6 @@ void EntrySender::OnLogRead(EraContext& context, EraCore& core, OriginId origin,
   }
 }
 
-void EntrySender::OnBranchAdopted(OriginId origin) {
-  for (Peer& peer : peers_) peer.pulls.erase(origin);
-}
-
 void EntrySender::Send(EraContext& context, EraCore& core, const PeerReport& report) {
   REQUIRE(report.is_up);
   Peer& peer = RecordOfPeer(peers_, report.node);
@@ -101,6 +102,7 @@ void EntrySender::Send(EraContext& context, EraCore& core, const PeerReport& rep
 void EntrySender::Push(EraContext& context, EraCore& core, const PeerReport& report, Peer& peer) {
   const OriginLog& log = core.logs.own_log();
   const OriginSeq held = report.have.Of(core.logs.own());
+  if (held > log.last().seq) return;
   PushWindow& window = peer.window;
   window.CheckTimeout(context.options, context.now, log, held);
   while (const std::size_t capacity = window.Capacity(context.options, log, held)) {
@@ -115,7 +117,11 @@ void EntrySender::Push(EraContext& context, EraCore& core, const PeerReport& rep
 void EntrySender::ServePulls(EraContext& context, EraCore& core, const PeerReport& report,
                              Peer& peer) {
   for (auto pull = peer.pulls.begin(); pull != peer.pulls.end();) {
-    const OriginId origin = pull->first;
+    const WriterId origin = pull->first;
+    if (!core.logs.all().contains(origin)) {  // deleted meanwhile
+      pull = peer.pulls.erase(pull);
+      continue;
+    }
     OriginSeq& after = pull->second;
     const OriginLog& log = core.logs.at(origin);
     if (after < log.dropped().seq) after = std::max(log.dropped().seq, report.have.Of(origin));

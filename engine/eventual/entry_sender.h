@@ -1,7 +1,7 @@
 // engine/eventual/entry_sender.h — sends origin entries to peers.
 //
 // Model: the node *pushes* its own log to every peer, within a window (push_window.h), until the peer acknowledges it. A
-//   peer may *pull* any log, and gets one message for each origin. If it asks for compacted entries, it gets the oldest
+//   peer may *pull* any log, and gets one message for each, oldest first. If it asks for compacted entries, it gets the oldest
 //   that remain, and skips the others.
 // Invariants: a message waits for the write that holds its entries, so no sequence number leaves before it is synced.
 // Changes in the core: starts reads of the logs, and notes forks.
@@ -19,12 +19,10 @@ class EntrySender {
  public:
   void SetPeers(const NodeSet& peers) { KeepPeers(peers_, peers); }
   void OnLinkDown(NodeId node);
-  void OnPull(const EraCore& core, NodeId from, const EraPull& pull);
+  void OnPull(const EraOptions& options, const EraCore& core, NodeId from, const EraPull& pull);
   // These entries follow `before`, and were read from the log store. Requires: there are some.
-  void OnLogRead(EraContext& context, EraCore& core, OriginId origin, const OriginPlace& before,
+  void OnLogRead(EraContext& context, EraCore& core, WriterId origin, const OriginPlace& before,
                  const std::vector<OriginEntry>& entries);
-  // The pulls of this origin asked for the abandoned branch.
-  void OnBranchAdopted(OriginId origin);
   // At the end of each step: pushes, and then replies to pulls. Requires: the link is up.
   void Send(EraContext& context, EraCore& core, const PeerReport& report);
 
@@ -36,7 +34,7 @@ class EntrySender {
   struct Peer {
     NodeId node;
     PushWindow window;
-    std::map<OriginId, OriginSeq> pulls;  // it has asked for the entries after these
+    std::map<WriterId, OriginSeq> pulls;  // it has asked for the entries after these
     friend bool operator==(const Peer&, const Peer&) = default;
   };
 

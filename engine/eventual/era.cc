@@ -8,7 +8,7 @@
 #include "engine/base/match.h"
 #include "engine/eventual/divergence.h"
 #include "engine/eventual/era_members.h"
-#include "engine/eventual/own_entries.h"
+#include "engine/eventual/log_sealer.h"
 #include "engine/eventual/report_builder.h"
 #include "engine/eventual/switch_progress.h"
 
@@ -16,12 +16,12 @@ namespace quorate {
 
 // ---- life cycle ------------------------------------------------------------------------------------------------
 
-Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
-         Stamp promised, bool has_state) {
+Era::Era(NodeId self, WriterId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
+         Stamp promised, bool has_state)
+    : writer_(own) {
   core_.self = self;
   core_.era = era;
   Stamp last = promised;
-  VersionVector replay_to;
   for (const RecoveredOrigin& origin : found) {
     if (origin.era != era) continue;
     OriginLog log(origin.dropped, origin.last, origin.merged);
@@ -29,17 +29,20 @@ Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<Recover
     core_.logs.Recover(origin.origin, std::move(log));
     core_.feed.Restart(origin.origin, origin.merged);
     core_.lag.Reset(origin.origin, origin.last);
-    if (origin.is_adopted) core_.branches.RecoverAdoption(origin.origin);
-    // As in `LocalState::Open`.
-    if (!origin.is_adopted || !origin.skipped) replay_to.Raise(origin.origin, origin.last.seq);
     last = std::max(last, origin.last.stamp);
   }
   core_.logs.SetOwn(own);
   core_.state = LocalState(has_state ? LocalState::Stage::kReplaying : LocalState::Stage::kNoState,
-                           std::move(replay_to));
+                           core_.logs.have());
   core_.clock = HybridClock(last, promised);
-  core_.removable.OnUnknownEntries(last);
-  if (era > 0) core_.removable.OnUnknownEntries(Stamp(1));  // former eras may have left tombstones
+}
+
+// Without a tombstone there is nothing to promise, so an idle namespace gets no log in this boot.
+void Era::Recover(const Coverage& coverage, bool has_tombstones) {
+  OnCoverage(coverage);
+  const Stamp last = std::max(core_.clock.last(), Stamp(1));
+  if (has_tombstones) core_.removable.OnUnknownEntries(last);
+  core_.removable.OnRecoveredRows(last);
 }
 
 void Era::Start(EraContext& context) {
@@ -49,8 +52,13 @@ void Era::Start(EraContext& context) {
 }
 
 void Era::Begin(EraContext& context, const VersionVector& merged) {
+  // The state may be from before a seal.
+  for (const OriginAt& at : merged.origins()) OpenLog(context, core_, at.origin);
+  OnCoverage({VersionVector(merged.sealed())});
+  // The state may have any tombstone, also of a former era.
+  core_.removable.OnUnknownEntries(std::max(core_.clock.last(), Stamp(core_.era > 0 ? 1 : 0)));
   if (!core_.state.has_state()) {
-    core_.state.Open(core_.logs, core_.branches);
+    core_.state.Open(core_.logs);
     writes_.OnStateOpened(context);
   }
   core_.state.ClearDiverged();
@@ -65,6 +73,7 @@ void Era::DiscardState(EraContext& context) {
   writes_.OnStateDiscarded(context);
   reads_.RefuseAll(context, EraRefusal::kNotReady);
   core_.state.Discard();
+  core_.logs.SetSealed({});
   for (auto& [origin, log] : core_.logs.all()) log.OnMapReplaced(OriginSeq());
   core_.feed.Rewind(core_.logs);
   core_.gate.Cancel();
@@ -84,7 +93,7 @@ void Era::Finish(EraContext& context) {
     core_.members_epoch = context.members_epoch;
     core_.schedule.RequestAll();
   }
-  FollowOwnOrigin(context);
+  FollowOwnWriter(context);
   writes_.StartQueued(context, core_);
   core_.feed.StartMerges(context, core_.logs, core_.state);
   writes_.Acknowledge(context, core_);
@@ -100,27 +109,35 @@ void Era::Finish(EraContext& context) {
   }
   receiver_.ArmTimer(context, core_);
   collector_.ArmTimer(context, core_);
+  trimmer_.FlushSealed(context, core_.logs);
+  if (context.leads && context.has_log_per_boot) context.out.release = PlanSeal(context, core_);
 
   CheckInvariants(core_);
   writes_.CheckInvariants(core_);
   reads_.CheckInvariants(core_);
 }
 
-// Writes in flight are numbered in the former origin's log, so they end first.
-void Era::FollowOwnOrigin(const EraContext& context) {
-  const OriginId own = context.own.value_or(OriginId());
-  if (own == OriginId() || own == core_.logs.own() || writes_.has_started()) return;
-  core_.logs.SetOwn(own);
-  core_.branches.OnNewOrigin();
-  for (const PeerReport& peer : core_.reports.peers()) {
-    PushWindow& window = sender_.window(peer.node);
-    // A peer that holds more of it is noticed in its next report.
-    if (peer.have.Of(own) > core_.logs.have().Of(own)) {
-      core_.reports.Forget(peer.node);
-      window.OnPeerHoldsLess();
-    }
-    window.OnNewLog(peer.have.Of(own));
-  }
+// A log that is longer elsewhere would fork. So the node has no own log until it has fetched and merged the rest.
+void Era::FollowOwnWriter(EraContext& context) {
+  if (context.own.value_or(WriterId()) != WriterId()) writer_ = *context.own;
+  const LogSet& logs = core_.logs;
+  // Writes in flight are numbered in the former log, and a report that names the new writer must include them.
+  if (writer_ == logs.own() || writes_.has_started() ||
+      logs.own_log().durable() != logs.own_log().last().seq)
+    return;
+  const auto log = logs.all().find(writer_);
+  const OriginSeq merged = log == logs.all().end() ? OriginSeq() : log->second.merged();
+  const auto holds_more = [&](const PeerReport& peer) { return peer.have.Of(writer_) > merged; };
+  if (logs.have().Of(writer_) > merged || std::ranges::any_of(core_.reports.peers(), holds_more))
+    return;
+  OpenLog(context, core_, writer_);
+  SetOwnLog(writer_);
+}
+
+void Era::SetOwnLog(WriterId writer) {
+  core_.logs.SetOwn(writer);
+  for (const PeerReport& peer : core_.reports.peers())
+    sender_.window(peer.node).OnNewLog(peer.have.Of(writer));
   core_.schedule.RequestAll();
 }
 
@@ -146,8 +163,14 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
   }
   std::visit(Match{
                  [&](const EraEntries& m) { receiver_.OnEntries(context, core_, from, m); },
-                 [&](const EraHave& m) { OnReport(context, *peer, m); },
-                 [&](const EraPull& m) { sender_.OnPull(core_, from, m); },
+                 [&](const EraHave& m) {
+                   if (m.have.seal() == Index()) return OnReport(context, *peer, m);
+                   EraHave resolved = m;
+                   resolved.have.Resolve(core_.logs.have());
+                   if (m.refresh_floor) resolved.refresh_floor->Resolve(core_.logs.have());
+                   OnReport(context, *peer, resolved);
+                 },
+                 [&](const EraPull& m) { sender_.OnPull(context.options, core_, from, m); },
                  [&](const EraAsk& m) { core_.schedule.OnAsk(from, m); },
                  [&](const EraEnded&) {
                    const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting();
@@ -162,32 +185,32 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
 // `peer` changes as the report is recorded.
 void Era::OnReport(EraContext& context, const PeerReport& peer, const EraHave& report) {
   const NodeId from = peer.node;
-  const OriginId own = core_.logs.own();
-  const bool has_adopted = report.adoptions > peer.adoptions;
-  const PeerReports::Screening screening =
-      core_.reports.Screen(context, core_.logs, core_.state.replay_to().Of(own), from, report);
+  const bool is_first = !peer.has_reported;
+  const PeerReports::Screening screening = core_.reports.Screen(context, from, report);
   if (screening == PeerReports::Screening::kIgnored) return;
   if (screening == PeerReports::Screening::kHoldsLess) sender_.window(from).OnPeerHoldsLess();
-  if (has_adopted) core_.branches.forks().RemovePeer(from);
   for (const OriginTip& tip : report.tips) {
-    core_.reports.RecordTip(from, tip, own);
-    if (!core_.logs.all().contains(tip.origin)) continue;
-    core_.branches.CompareTip(context, core_.logs, core_.schedule, from, tip);
-    if (tip.is_adopted) CheckGate(context);
+    core_.reports.RecordTip(from, tip);
+    if (core_.logs.all().contains(tip.origin))
+      core_.forks.Compare(context, from, tip, core_.logs.at(tip.origin));
   }
   core_.lag.OnHave(from, report);
-  // A peer can hold more of the own log only if this node's disk has lost entries.
-  if (report.have.Of(own) > core_.logs.have().Of(own))
-    return core_.branches.OnOwnEntriesLost(context, own);
+  // This machine was resumed, or runs on an old disk below cluster version 7.
+  if (report.have.Of(core_.logs.own()) > core_.logs.own_log().last().seq) {
+    if (writes_.has_started()) return core_.forks.Add(context, from, core_.logs.own());
+    SOMETIMES(true, "era.own_log_is_behind");
+    SetOwnLog({});
+  }
 
+  const WriterId own = core_.logs.own();
   const OriginSeq held_before = peer.have.Of(own);
+  if (report.writer != peer.last.writer) core_.schedule.RequestAll();  // `EraHave::writers` changes
   core_.reports.Record(from, report);
   SOMETIMES(report.fence != Index() && report.fence < core_.fence.index(),
             "mode.word_of_a_former_switch");
-  if (report.fence == peer.fence && core_.fence.AcceptEntriesOf(peer) &&
-      !core_.logs.have().Covers(peer.held_at_fence))
-    receiver_.Refetch(core_, peer);
-  if (report.still && core_.branches.forks().empty()) {
+  if (is_first) receiver_.OnFirstReport(core_, peer);
+  if (core_.gate.IsOutOfReach(core_.logs, report)) context.out.needs_state = true;
+  if (report.still && core_.forks.empty()) {
     const RowsVerdict verdict = JudgeOwnRows(context, core_, report);
     if (verdict == RowsVerdict::kOutvoted) OnDiverged(context);
     if (verdict == RowsVerdict::kConfirmed) context.out.confirmed = true;
@@ -226,8 +249,8 @@ void Era::OnLinkDown(NodeId node) {
 void Era::OnTimer(EraContext& context) {
   receiver_.OnTimer(context, core_);
   if (!collector_.TakeTimer(context.now) || core_.logs.HasGap()) return;
-  if (TombstoneCollector::NeedsPromise(context, core_)) AppendPromise(context, core_, writes_);
-  trimmer_.FollowMembers(core_);
+  collector_.Promise(context, core_, writes_);
+  trimmer_.FollowMembers(context, core_);
   collector_.Plan(context, core_, trimmer_, writes_);
   trimmer_.TrimByCount(context, core_);
 }
@@ -235,8 +258,8 @@ void Era::OnTimer(EraContext& context) {
 // ---- the stores ------------------------------------------------------------------------------------------------
 
 void Era::OnPrepared(EraContext& context, Stamp stamp, Payload writes, Payload reply) {
-  const OriginId own = core_.logs.own();
-  writes_.OnPrepared(stamp, Next(core_.logs.have().Of(own)), std::move(reply));
+  const WriterId own = core_.logs.own();
+  writes_.OnPrepared(stamp, Next(core_.logs.own_log().last().seq), std::move(reply));
   const OriginEntry entry{stamp, std::move(writes)};
   EventualWrites decoded;
   const bool is_well_formed = DecodeWrites(entry.payload.bytes(), decoded);
@@ -249,18 +272,28 @@ void Era::OnPersisted(PersistSeq upto) {
   if (core_.logs.OnPersisted(upto)) core_.schedule.OnPersisted(upto);
 }
 
-void Era::OnMerged(EraContext& context, OriginId origin, OriginSeq upto, Digest rows) {
-  OriginLog& log = core_.logs.at(origin);
+void Era::OnMerged(EraContext& context, WriterId origin, OriginSeq upto, Digest rows,
+                   const std::vector<OriginAt>& redo) {
   core_.state.SetRows(rows);
-  log.OnMerged(upto);
+  core_.state.SetRedo(redo);
+  core_.feed.OnMerged(origin);
+  if (!core_.logs.all().contains(origin)) return;
+  OriginLog& log = core_.logs.at(origin);
+  log.OnMerged(std::min(upto, log.durable()));  // the state can hold more of a sealed log
   log.TrimCache(context.options.cache_entries, context.options.cache_bytes, log.merged());
   CheckGate(context);
   if (core_.state.CheckReplay(core_.logs)) core_.schedule.RequestAll();
 }
 
-void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& before,
+void Era::OnLogRead(EraContext& context, WriterId origin, const OriginPlace& before,
                     const std::vector<OriginEntry>& entries) {
   if (!core_.feed.EndRead(origin, before.seq) || entries.empty()) return;
+  if (!core_.state.is_ready()) {  // they were appended in a former boot
+    EventualWrites writes;
+    for (const OriginEntry& entry : entries) {
+      if (DecodeWrites(entry.payload.bytes(), writes)) core_.removable.OnEntry(entry.stamp, writes);
+    }
+  }
   core_.feed.MergeRead(context, core_.logs, core_.state, {origin, before.seq}, entries);
   sender_.OnLogRead(context, core_, origin, before, entries);
 }
@@ -271,13 +304,27 @@ void Era::NoteRows(std::optional<Digest> rows, Index applied) {
   core_.state.SetApplied(applied);
 }
 
-// ---- Raft and repairs ------------------------------------------------------------------------------------------
+void Era::OnCoverage(const Coverage& coverage) {
+  const VersionVector& covered = coverage.covered;
+  core_.state.SetCoverage(coverage);
+  core_.gate.OnCovered(covered);
+  if (covered.seal() == core_.logs.have().seal()) return;
+  core_.logs.SetSealed(covered);
+  core_.reports.OnSealed(covered);
+  core_.lag.OnSealed(core_.logs.have());
+  if (covered.sealed()) core_.clock.Witness(covered.sealed()->ends.latest());
+  const bool is_own_short = covered.Of(core_.logs.own()) > core_.logs.own_log().last().seq;
+  if (is_own_short && !writes_.has_started()) SetOwnLog({});
+}
+
+// ---- Raft ------------------------------------------------------------------------------------------------------
 
 void Era::OnMembers(EraContext& context) {
   NodeSet peers = context.members;
   Remove(peers, core_.self);
   core_.reports.SetPeers(peers);
   core_.schedule.SetPeers(peers);
+  core_.forks.SetPeers(peers);
   sender_.SetPeers(peers);
   receiver_.SetPeers(peers);
   // A node that is joining or leaving may not hear how the era continues.
@@ -290,20 +337,17 @@ void Era::OnSwitch(const SwitchFence::Status& status) {
   const bool has_changed = fence.Follow(status);
   if (fence.is_fenced() && !fence.absent().empty()) {
     core_.state.SetWanted({});  // an absentee may have sent that snapshot
-    // An absentee's branch returns as late writes.
-    for (const NodeId node : fence.absent()) core_.branches.forks().RemovePeer(node);
+    NodeSet participants;       // an absentee's entries return as late writes
+    for (const PeerReport& peer : core_.reports.peers()) {
+      if (!Contains(fence.absent(), peer.node)) Insert(participants, peer.node);
+    }
+    core_.forks.SetPeers(participants);
   }
   if (!has_changed) return;
   SOMETIMES(!was_fenced && fence.is_fenced() && writes_.AwaitsPeers(),
             "mode.write_in_flight_at_the_fence");
   const VersionVector& have = core_.logs.have();
-  if (fence.is_fenced() && !fence.is_draining()) {
-    for (const PeerReport& peer : core_.reports.peers()) {
-      if (fence.AcceptEntriesOf(peer) && !have.Covers(peer.held_at_fence))
-        receiver_.Refetch(core_, peer);
-    }
-    return;
-  }
+  if (fence.is_fenced() && !fence.is_draining()) return;
   // The entries that were fetched for a cut did not move the clock. After an abort they count.
   if (!fence.is_fenced()) {
     for (const auto& [origin, log] : core_.logs.all()) core_.clock.Witness(log.last().stamp);
@@ -334,7 +378,7 @@ void Era::OnEntryWaits(EraContext& context, Index index, const GatedEntry& entry
 }
 
 void Era::CheckGate(EraContext& context) {
-  switch (core_.gate.Check(core_.logs, core_.reports, core_.branches, core_.state)) {
+  switch (core_.gate.Check(core_.logs, core_.state)) {
     case ApplyGate::Verdict::kWait:
       return;
     case ApplyGate::Verdict::kDiverged:
@@ -347,33 +391,6 @@ void Era::CheckGate(EraContext& context) {
 void Era::Want(const VersionVector& entries) {
   core_.state.SetWanted(entries);
   for (const PeerReport& peer : core_.reports.peers()) receiver_.Refetch(core_, peer);
-}
-
-bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) {
-  REQUIRE(origin != core_.logs.own() && place.seq > OriginSeq());
-  const OriginLog& log = core_.logs.at(origin);
-  const OriginLog& own = core_.logs.own_log();
-  // The next state has to show what this one does, which then includes the republished writes.
-  const bool is_merging =
-      core_.state.has_state() && (core_.feed.IsMerging(core_.logs, origin) ||
-                                  (!own.lacks() && own.merged() != own.last().seq));
-  if (is_merging || log.durable() != log.last().seq || own.durable() != own.last().seq)
-    return false;
-  core_.logs.Replace(origin, place);
-  core_.clock.Witness(place.stamp);
-  core_.lag.Reset(origin, place);
-  core_.reports.ForgetTips(origin);
-  for (const PeerReport& peer : core_.reports.peers()) core_.schedule.IncludeTips(peer.node);
-  core_.schedule.RequestAll();
-  core_.branches.OnAdopted(core_.logs, origin);
-  core_.state.OnBranchAdopted(origin);
-  core_.feed.Restart(origin, OriginSeq());
-  core_.gate.OnBranchAdopted(origin);
-  sender_.OnBranchAdopted(origin);
-  trimmer_.OnBranchAdopted(origin);
-  context.out.adoptions.push_back({origin, place});
-  context.out.needs_state = true;
-  return true;
 }
 
 // ---- queries ---------------------------------------------------------------------------------------------------
@@ -415,7 +432,7 @@ std::string Era::Render() const {
   add("merged", core_.logs.merged(), have);
   add("released", core_.gate.released(), {});
   add("compacted", compacted, {});
-  if (!core_.branches.forks().empty()) absl::StrAppend(&out, " forked");
+  if (!core_.forks.empty()) absl::StrAppend(&out, " forked");
   if (writes_.pending() > 0) absl::StrAppend(&out, " writes=", writes_.pending());
   if (reads_.pending() > 0) absl::StrAppend(&out, " reads=", reads_.pending());
   if (const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting())

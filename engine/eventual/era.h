@@ -1,6 +1,6 @@
 // engine/eventual/era.h — one namespace's eventual era at one node.
 //
-// Model: a value that steps. Each origin's writes form a log. A node appends its own writes to its own log, receives the other
+// Model: a value that steps. The writes of each boot of a node form a log. A node appends its own writes to its own log, receives the other
 //   logs from any peer, and merges each log into its state store in order. `Era` only routes inputs to its parts, and orders
 //   their output in `Finish`. No part refers to another, so an era can be copied and compared.
 //     era_core.h              the parts that record facts: logs, peers' reports, the state's stage, the fence
@@ -9,6 +9,7 @@
 //     entry_sender.h          which entries are sent to a peer
 //     entry_receiver.h        which entries are accepted from a peer, and pulled
 //     log_trimmer.h           when entries are compacted
+//     log_sealer.h            when the logs of former boots leave the vectors
 //     tombstone_collector.h   when tombstones are collected
 //     switch_progress.h       when a switch to strong may complete
 //     divergence.h            whose rows are wrong
@@ -47,8 +48,10 @@ class Era {
  public:
   // Only the logs in `found` that are of this era count. `promised`: durably, by this origin. `has_state`: the state store is in
   // this era.
-  Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
+  Era(NodeId self, WriterId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
       Stamp promised, bool has_state = true);
+  // At boot, with a state: what it has besides the merged entries.
+  void Recover(const Coverage& coverage, bool has_tombstones);
 
   // ---- life cycle
   // Before the first step, and again once the era has got a state.
@@ -74,15 +77,17 @@ class Era {
   // `writes` is the entry's payload, and `reply` is for the client.
   void OnPrepared(EraContext& context, Stamp stamp, Payload writes, Payload reply);
   void OnPersisted(PersistSeq upto);
-  // `rows`: the digest of all rows afterwards.
-  void OnMerged(EraContext& context, OriginId origin, OriginSeq upto, Digest rows);
+  // `rows`: the digest of all rows afterwards. `redo`: as in `Coverage`.
+  void OnMerged(EraContext& context, WriterId origin, OriginSeq upto, Digest rows,
+                const std::vector<OriginAt>& redo = {});
   // `before`: the place before the first of `entries`.
-  void OnLogRead(EraContext& context, OriginId origin, const OriginPlace& before,
+  void OnLogRead(EraContext& context, WriterId origin, const OriginPlace& before,
                  const std::vector<OriginEntry>& entries);
   // The state has applied this Raft entry, and has these rows; nullopt: it is being replaced.
   void NoteRows(std::optional<Digest> rows, Index applied);
+  void OnCoverage(const Coverage& coverage);
 
-  // ---- inputs from Raft and from repairs
+  // ---- inputs from Raft
   // The context names other members than before.
   void OnMembers(EraContext& context);
   void OnSwitch(const SwitchFence::Status& status);
@@ -90,15 +95,13 @@ class Era {
   void OnEntryWaits(EraContext& context, Index index, const GatedEntry& entry);
   // An incoming snapshot has merged these entries, so they are fetched, even behind a fence.
   void Want(const VersionVector& entries);
-  // Replaces the origin's log by an empty one that ends at `place`, and asks for a snapshot. false: not now.
-  bool Adopt(EraContext& context, OriginId origin, const OriginPlace& place);
 
   // ---- parts
   EraCore& core() { return core_; }
   const EraCore& core() const { return core_; }
   const LogSet& logs() const { return core_.logs; }
   const PeerReports& reports() const { return core_.reports; }
-  const BranchTracker& branches() const { return core_.branches; }
+  const Forks& forks() const { return core_.forks; }
   const LocalState& state() const { return core_.state; }
   const SwitchFence& fence() const { return core_.fence; }
   const HybridClock& clock() const { return core_.clock; }
@@ -122,8 +125,10 @@ class Era {
   void OnReport(EraContext& context, const PeerReport& peer, const EraHave& report);
   void OnDiverged(EraContext& context);
   void CheckGate(EraContext& context);
-  void FollowOwnOrigin(const EraContext& context);
+  void FollowOwnWriter(EraContext& context);
+  void SetOwnLog(WriterId writer);
 
+  WriterId writer_;  // whose log is to be the own log
   EraCore core_;
   OwnWrites writes_;
   EraReads reads_;

@@ -55,7 +55,7 @@ enum class EraRefusal : std::uint8_t {
 
 struct EraOut {
   struct Append {  // part of this step's write
-    OriginId origin;
+    WriterId origin;
     OriginSeq first;
     std::vector<OriginEntry> entries;
   };
@@ -66,7 +66,7 @@ struct EraOut {
     Payload command;
   };
   struct Merge {  // the reply is `Era::OnMerged`
-    OriginId origin;
+    WriterId origin;
     OriginSeq first;
     std::vector<OriginEntry> entries;
     PersistSeq after;
@@ -77,7 +77,7 @@ struct EraOut {
     std::uint64_t date_ms = 0;  // rows that have expired by then are left out
   };
   struct Read {  // of the log, from `first` to at most `last`; the reply is `Era::OnLogRead`
-    OriginId origin;
+    WriterId origin;
     OriginSeq first;
     OriginSeq last;
   };
@@ -97,7 +97,7 @@ struct EraOut {
     Payload reply;         // as it was prepared
   };
   struct Drop {  // part of this step's write, before the appends
-    OriginId origin;
+    WriterId origin;
     OriginPlace upto;
     bool skips = false;  // it includes entries that this node never held
   };
@@ -110,7 +110,7 @@ struct EraOut {
   std::vector<Tell> tells;
   std::vector<Answer> answers;
   std::vector<Drop> drops;
-  std::vector<Drop> adoptions;      // part of this step's write
+  std::vector<WriterId> deletions;  // of whole logs; part of this step's write
   bool flush = false;               // of the state store, so that entries can be compacted
   std::optional<Collect> collect;   // to propose, if this node leads; it has no `end` yet
   std::uint64_t collect_rows = 0;   // how many rows it may remove
@@ -119,7 +119,7 @@ struct EraOut {
   std::uint64_t refused_ahead = 0;  // entries too far ahead of cluster time
   std::uint64_t refused_space = 0;  // messages whose entries found no disk space
   std::uint64_t malformed = 0;      // messages
-  std::vector<OriginId> forked;     // a peer has another branch, or more of this node's own log
+  std::vector<WriterId> forked;     // a peer has other entries in these logs
   bool needs_state = false;         // a snapshot: the state lacks entries, or has diverged
   bool confirmed = false;           // most members have the same rows
 };
@@ -147,10 +147,12 @@ struct EraContext {
   EraOut& out;
   bool takes_deletes = false;  // also without `has_space`
   bool relays_progress = false;
-  // The catalogue's origin for this node. nullopt: the catalogue is being replayed. 0: the one that the era has.
-  std::optional<OriginId> own = OriginId();
+  // This node's writer. nullopt: the catalogue is being replayed. {}: the one that the era has.
+  std::optional<WriterId> own = WriterId();
   bool sends_tips = false;
-  bool awaits_state = false;  // the node applies no Raft entry until it has a snapshot
+  bool awaits_state = false;      // the node applies no Raft entry until it has a snapshot
+  bool has_log_per_boot = false;  // the cluster is at version 7
+  bool leads = false;             // the Raft log
 };
 
 // The request has certainly had no effect.
@@ -164,7 +166,7 @@ inline void Refuse(EraContext& context, RequestId request, EraRefusal refusal) {
                                  .reply = {}});
 }
 
-inline bool IsWriter(const EraContext& context, OriginId origin) {
+inline bool MayWrite(const EraContext& context, OriginId origin) {
   return std::find(context.writers.begin(), context.writers.end(), origin) != context.writers.end();
 }
 

@@ -7,8 +7,8 @@
 #include <span>
 
 #include "engine/eventual/apply_gate.h"
-#include "engine/eventual/branch_tracker.h"
 #include "engine/eventual/clock.h"
+#include "engine/eventual/forks.h"
 #include "engine/eventual/lag_tracker.h"
 #include "engine/eventual/local_state.h"
 #include "engine/eventual/log_set.h"
@@ -30,7 +30,7 @@ struct EraCore {
   LogSet logs;
   PeerReports reports;
   ReportSchedule schedule;
-  BranchTracker branches;
+  Forks forks;
   LocalState state;
   MergeFeed feed;
   ApplyGate gate;
@@ -38,9 +38,14 @@ struct EraCore {
   friend bool operator==(const EraCore&, const EraCore&) = default;
 };
 
+// Creates the log if there is none. A sealed log that was deleted continues from its end.
+const OriginLog& OpenLog(EraContext& context, EraCore& core, WriterId writer);
 // Appends to a log, and lets the clock and the lag follow. Requires: the log exists, and there are entries.
-void AppendToLog(EraContext& context, EraCore& core, OriginId origin,
+void AppendToLog(EraContext& context, EraCore& core, WriterId origin,
                  std::span<const OriginEntry> entries);
+
+// Whether the own log is the one that this node should append to.
+bool HasOwnLog(const EraContext& context, const EraCore& core);
 
 // Whether the state is the merge of exactly what the logs hold, so that its rows can be compared.
 bool IsSettled(const EraCore& core);

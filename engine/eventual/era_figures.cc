@@ -9,6 +9,14 @@
 namespace quorate {
 namespace {
 
+// A vector whose table is unknown here does not show its sealed logs. They precede its latest log of the same origin.
+bool MayHoldSealed(const VersionVector& reported, WriterId writer) {
+  if (reported.seal() == (reported.sealed() ? reported.sealed()->index : Index())) return false;
+  return std::ranges::any_of(reported.origins(), [&](const OriginAt& at) {
+    return at.origin.origin == writer.origin && at.origin > writer;
+  });
+}
+
 MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& reported,
                       WallTime date) {
   MemberLag lag{.member = member, .reachable = true, .time = {}};
@@ -23,6 +31,16 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
     if (const std::optional<Stamp> oldest = core.lag.OldestMissing(member, origin, held))
       lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});
     if (core.logs.all().contains(origin)) lag.bytes += core.logs.at(origin).BytesAfter(upto);
+  }
+  // Of a sealed log only the end is known, so its time counts from the last entry.
+  if (reported.seal() >= known.seal() || !known.sealed() || !core.lag.HasHeard(member)) return lag;
+  for (const OriginEnd& end : known.sealed()->ends.ends()) {
+    const OriginSeq held = reported.Of(end.origin);
+    if (held >= end.place.seq || known.Of(end.origin) != end.place.seq ||
+        MayHoldSealed(reported, end.origin))
+      continue;
+    lag.entries += end.place.seq.value() - held.value();
+    lag.time = std::max(lag.time, Duration{date.ns - DateOf(end.place.stamp).ns});
   }
   return lag;
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
+#include <vector>
 
 #include "absl/container/inlined_vector.h"
 
@@ -12,7 +14,7 @@ bool MayReportEpoch(const EraContext& context, const EraCore& core, const OwnWri
   if (writes.preparing() > 0 && !Contains(context.voters, core.self)) return false;
   // A report has only durable entries.
   return std::ranges::all_of(core.logs.all(), [&](const auto& one) {
-    return IsWriter(context, one.first) || one.second.durable() == one.second.last().seq;
+    return MayWrite(context, one.first.origin) || one.second.durable() == one.second.last().seq;
   });
 }
 
@@ -34,26 +36,54 @@ std::optional<VersionVector> HeldTogether(const EraCore& core, const NodeSet& no
   return held;
 }
 
-OriginSeq HeldEverywhere(const EraCore& core, OriginId origin) {
-  OriginSeq held = core.logs.at(origin).durable();
+OriginSeq HeldEverywhere(const EraCore& core, WriterId origin) {
+  const auto log = core.logs.all().find(origin);
+  OriginSeq held =
+      log == core.logs.all().end() ? core.logs.have().Of(origin) : log->second.durable();
   for (const PeerReport& peer : core.reports.peers()) held = std::min(held, peer.have.Of(origin));
   return held;
 }
 
-bool AreFormerLogsFinal(const EraContext& context, const EraCore& core) {
-  if (core.members_epoch != context.members_epoch || !core.branches.forks().empty()) return false;
+std::optional<VersionVector> HeldByOneMajority(const EraContext& context, const EraCore& core) {
+  std::vector<const PeerReport*> peers;
+  for (const PeerReport& peer : core.reports.peers()) {
+    if (Contains(context.voters, peer.node) && !peer.last.spoiled &&
+        peer.applied >= core.state.applied())
+      peers.push_back(&peer);
+  }
+  const std::size_t needed = context.voters.size() / 2;
+  if (peers.size() < needed) return std::nullopt;
+  const VersionVector& have = core.logs.have();
+  std::sort(peers.begin(), peers.end(), [&](const PeerReport* a, const PeerReport* b) {
+    return std::pair(a->have.MissingOf(have), a->node) <
+           std::pair(b->have.MissingOf(have), b->node);
+  });
+  VersionVector held = core.logs.durable();
+  for (std::size_t i = 0; i < needed; ++i) held.Meet(peers[i]->have);
+  return held;
+}
+
+WriterList CurrentWriters(const EraContext& context, const EraCore& core) {
+  if (!context.has_log_per_boot) return {context.writers.begin(), context.writers.end()};
+  WriterList writers;
+  for (const NodeId voter : context.voters) {
+    const PeerReport* const peer = core.reports.Find(voter);
+    WriterId writer = peer == nullptr ? WriterId() : peer->last.writer;
+    if (voter == core.self) writer = core.logs.own();
+    writers.push_back(writer.boot == BootId() ? WriterId() : writer);
+  }
+  return writers;
+}
+
+bool AreClosedLogsFinal(const EraContext& context, const EraCore& core, const WriterList& writers) {
+  if (core.members_epoch != context.members_epoch || !core.forks.empty()) return false;
   const VersionVector own = core.logs.durable();
   const auto agrees = [&](const VersionVector& a, const VersionVector& b) {
     return std::all_of(a.origins().begin(), a.origins().end(), [&](const OriginAt& at) {
-      return IsWriter(context, at.origin) || b.Of(at.origin) == at.seq;
+      return Contains(writers, at.origin) || b.Of(at.origin) == at.seq;
     });
   };
   return std::ranges::all_of(core.reports.peers(), [&](const PeerReport& peer) {
-    // Two branches can be equally long. The writes of one are then still to be republished, with their old timestamps.
-    for (const auto& [origin, log] : core.logs.all()) {
-      if (context.sends_tips && !IsWriter(context, origin) && !peer.EndsAt(origin, log.last()))
-        return false;
-    }
     return peer.members_epoch == context.members_epoch && agrees(peer.have, own) &&
            agrees(own, peer.have);
   });
@@ -94,8 +124,8 @@ NodeSet HoldersAfter(const EraCore& core, WallTime time) {
 
 std::size_t CountPeersHolding(const EraCore& core, const VersionVector& seen) {
   const auto holds = [&](const PeerReport& peer) {
-    return peer.applied > Index() && peer.have.Covers(seen) &&
-           core.branches.HoldsOwnBranch(core.logs, peer, seen);
+    return peer.applied > Index() && peer.has_reported && peer.have.Covers(seen) &&
+           !core.forks.HasPeer(peer.node);
   };
   return static_cast<std::size_t>(std::ranges::count_if(core.reports.peers(), holds));
 }

@@ -20,11 +20,16 @@ bool MayReportEpoch(const EraContext& context, const EraCore& core, const OwnWri
 // What these nodes hold together; nullopt: one of them has not reported this epoch.
 std::optional<VersionVector> HeldTogether(const EraCore& core, const NodeSet& nodes,
                                           std::uint64_t members_epoch);
-// How much of this origin every member holds durably. Requires: its log exists.
-OriginSeq HeldEverywhere(const EraCore& core, OriginId origin);
-// Whether the logs of the origins that no longer write are final. All members then hold the same of them, and have reported
-// the current epoch, so none accepts entries from a former member.
-bool AreFormerLogsFinal(const EraContext& context, const EraCore& core);
+// How much of this log every member holds durably.
+OriginSeq HeldEverywhere(const EraCore& core, WriterId origin);
+// What the best majority holds; nullopt: there is none. This node is part of it, because it would send the snapshot. A peer
+// that lags behind the Raft log is not: it may lack what was released before.
+std::optional<VersionVector> HeldByOneMajority(const EraContext& context, const EraCore& core);
+// The writers that may still make entries, starting with one for each voter; {}: it is not known. All other logs are *closed*.
+WriterList CurrentWriters(const EraContext& context, const EraCore& core);
+// Whether the closed logs are final. All members then hold the same of them, and have reported the current epoch, so none
+// accepts entries from a former member.
+bool AreClosedLogsFinal(const EraContext& context, const EraCore& core, const WriterList& writers);
 // Those of the nodes that lack some of the entries.
 NodeSet NodesLacking(const EraCore& core, const NodeSet& nodes, const VersionVector& entries);
 // The peers that lack more than `max_entries` of this node's entries, hold that many more, or have not applied this Raft entry.

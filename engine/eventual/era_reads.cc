@@ -47,7 +47,8 @@ void EraReads::Serve(EraContext& context, const EraCore& core) {
   if (round_ && round_->resend_at <= context.now) AskPeers(context, core, *round_);
   // A read that arrives during a round waits for the next one: the replies may be older than the read.
   if (!round_) StartRound(context, core);
-  if (waiting_.empty()) return;
+  // Within a second merge, a key can show a write that a later one has replaced before.
+  if (waiting_.empty() || !core.state.coverage().redo.empty()) return;
   const VersionVector merged = core.logs.merged();
   std::erase_if(waiting_, [&](RequestId request) {
     const auto found = reads_.find(request);
@@ -96,9 +97,6 @@ void EraReads::StartRound(EraContext& context, const EraCore& core) {
   }
   if (round.reads.empty()) return;
   round.held = core.logs.durable();
-  // That omits an adopted log until the state has it, even the entries before the fork.
-  for (const OriginId origin : core.branches.adopted())
-    round.held.Raise(origin, core.logs.at(origin).durable());
   ++rounds_;
   AskPeers(context, core, round);
   CheckQuorum(context, core.self, round_.emplace(std::move(round)));

@@ -1,50 +1,34 @@
 // engine/eventual/forks.h — the origin logs of an era that differ between this node and a peer.
 //
-// Model: a log forks when its origin returns with an old copy of its disk and reuses sequence numbers. Each side of a fork
-//   finds it again every few seconds, so a fork that is not found any more is forgotten.
-// Source: docs/internals/adr/0020-forked-origins.md.
+// Model: a log *forks* if its writer reuses sequence numbers. That takes a machine that is resumed with its memory, or an old
+//   disk below cluster version 7. Nothing repairs a fork: the writer's node stops, and the others raise an alarm. Meanwhile they
+//   keep the log, compare no rows, and complete no switch.
+// Source: docs/internals/adr/0020-one-log-per-boot.md.
 #pragma once
-#include <optional>
+#include <set>
 #include <utility>
 
-#include <map>
-#include "engine/eventual/message.h"
+#include "engine/eventual/era_context.h"
+#include "engine/eventual/origin_log.h"
 
 namespace quorate {
 
 class Forks {
  public:
-  struct Fork {
-    MonoTime found_at;
-    std::optional<OriginTip> peers_tip;  // nullopt: the peer has not sent one since
-    bool is_beyond_repair = false;
-    OriginSeq common;  // both branches have the entries up to here, of which some are unreadable
-    friend bool operator==(const Fork&, const Fork&) = default;
-  };
-  using Table = std::map<std::pair<NodeId, OriginId>, Fork>;
+  // Forgets the forks of former members.
+  void SetPeers(const NodeSet& peers);
+  void Add(EraContext& context, NodeId peer, WriterId writer);
+  // Adds or removes a fork, if the end of the peer's log tells.
+  void Compare(EraContext& context, NodeId peer, const OriginTip& tip, const OriginLog& log);
 
-  // How a peer's log that ends at `tip` relates to this node's.
-  enum class Relation : std::uint8_t { kSame, kForked, kUnknown };
-  static Relation Compare(const OriginLog& log, const OriginPlace& tip);
-
-  // Returns whether it is new.
-  bool Add(NodeId peer, OriginId origin, MonoTime now);
-  void SetTip(NodeId peer, const OriginTip& tip);
-  void SetBeyondRepair(NodeId peer, OriginId origin);
-  void SetCommon(NodeId peer, OriginId origin, OriginSeq upto);
-  void Remove(NodeId peer, OriginId origin) { table_.erase({peer, origin}); }
-  void RemovePeer(NodeId peer);
-  void RemoveOrigin(OriginId origin);
-  void RemoveFoundBefore(MonoTime time);
-
-  bool empty() const { return table_.empty(); }
-  bool Has(OriginId origin) const;
-  bool Has(NodeId peer, OriginId origin) const { return table_.contains({peer, origin}); }
-  const Table& table() const { return table_; }
+  bool empty() const { return forks_.empty(); }
+  bool Has(WriterId writer) const;
+  bool HasPeer(NodeId peer) const;
+  bool Has(NodeId peer, WriterId writer) const { return forks_.contains({peer, writer}); }
   friend bool operator==(const Forks&, const Forks&) = default;
 
  private:
-  Table table_;
+  std::set<std::pair<NodeId, WriterId>> forks_;
 };
 
 }  // namespace quorate

@@ -5,12 +5,22 @@
 
 namespace quorate {
 
-void LagTracker::Reset(OriginId origin, const OriginPlace& last) {
+void LagTracker::Reset(WriterId origin, const OriginPlace& last) {
   origins_[origin] = {.start = last};
   std::erase_if(relayed_, [origin](const auto& one) { return one.first.second == origin; });
 }
 
-void LagTracker::OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries,
+void LagTracker::Forget(WriterId origin) { origins_.erase(origin); }
+
+void LagTracker::OnSealed(const VersionVector& known) {
+  const auto is_sealed = [&](WriterId origin) {
+    return known.Of(origin) != OriginSeq() && known.Of(origin) == known.SealedEndOf(origin).seq;
+  };
+  std::erase_if(origins_, [&](const auto& one) { return is_sealed(one.first); });
+  std::erase_if(relayed_, [&](const auto& one) { return is_sealed(one.first.second); });
+}
+
+void LagTracker::OnAppended(WriterId origin, OriginSeq first, std::span<const OriginEntry> entries,
                             std::size_t coarsen_every) {
   Timeline& timeline = origins_[origin].appended;
   for (const OriginEntry& entry : entries)
@@ -20,7 +30,7 @@ void LagTracker::OnAppended(OriginId origin, OriginSeq first, std::span<const Or
 void LagTracker::OnHave(NodeId from, const EraHave& message) {
   heard_.insert(from);
   // The member's own word replaces what was relayed. It leaves out an origin while it waits for a snapshot.
-  for (auto it = relayed_.lower_bound({from, OriginId()});
+  for (auto it = relayed_.lower_bound({from, WriterId()});
        it != relayed_.end() && it->first.first == from;) {
     const OriginSeq held = message.have.Of(it->first.second);
     const bool is_outdated =
@@ -49,7 +59,7 @@ std::optional<OriginSeq> LagTracker::Held(NodeId member, OriginAt reported) cons
   return reported.seq;
 }
 
-std::optional<Stamp> LagTracker::OldestMissing(NodeId member, OriginId origin,
+std::optional<Stamp> LagTracker::OldestMissing(NodeId member, WriterId origin,
                                                std::optional<OriginSeq> held) const {
   const OriginSeq missing = Next(held.value_or(OriginSeq()));
   std::optional<Stamp> oldest;

@@ -19,17 +19,21 @@ namespace quorate {
 
 class LagTracker {
  public:
-  // The origin's log begins at this place, after a boot or on another branch.
-  void Reset(OriginId origin, const OriginPlace& last);
-  void OnAppended(OriginId origin, OriginSeq first, std::span<const OriginEntry> entries,
+  // The origin's log begins at this place, after a boot or a seal.
+  void Reset(WriterId origin, const OriginPlace& last);
+  void OnAppended(WriterId origin, OriginSeq first, std::span<const OriginEntry> entries,
                   std::size_t coarsen_every);
   void OnHave(NodeId from, const EraHave& message);
+  // The log was deleted.
+  void Forget(WriterId origin);
+  // Forgets what peers have said of the logs that are sealed in this vector.
+  void OnSealed(const VersionVector& known);
 
   bool HasHeard(NodeId member) const { return heard_.contains(member); }
   // `reported`: what the member itself has told this node. nullopt: nothing is known of the member.
   std::optional<OriginSeq> Held(NodeId member, OriginAt reported) const;
   // When the first entry after `held` was written. nullopt: unknown.
-  std::optional<Stamp> OldestMissing(NodeId member, OriginId origin,
+  std::optional<Stamp> OldestMissing(NodeId member, WriterId origin,
                                      std::optional<OriginSeq> held) const;
 
   friend bool operator==(const LagTracker&, const LagTracker&) = default;
@@ -48,9 +52,9 @@ class LagTracker {
     friend bool operator==(const Relayed&, const Relayed&) = default;
   };
 
-  std::map<OriginId, Origin> origins_;
+  std::map<WriterId, Origin> origins_;
   std::set<NodeId> heard_;
-  std::map<std::pair<NodeId, OriginId>, Relayed> relayed_;
+  std::map<std::pair<NodeId, WriterId>, Relayed> relayed_;
 };
 
 }  // namespace quorate

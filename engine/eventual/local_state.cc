@@ -9,14 +9,10 @@ LocalState::LocalState(Stage stage, VersionVector replay_to)
   REQUIRE(stage != Stage::kReady);
 }
 
-void LocalState::Open(const LogSet& logs, const BranchTracker& branches) {
+void LocalState::Open(const LogSet& logs) {
   REQUIRE(stage_ == Stage::kNoState);
   stage_ = Stage::kReplaying;
-  replay_to_ = {};
-  for (const OriginAt& at : logs.have().origins()) {
-    // A wait for an adopted branch would keep the node silent, and a leader with the other branch would never yield.
-    if (!branches.AwaitsBranch(logs, at.origin)) replay_to_.Raise(at.origin, at.seq);
-  }
+  replay_to_ = logs.have();
 }
 
 bool LocalState::CheckReplay(const LogSet& logs) {
@@ -29,6 +25,7 @@ void LocalState::Discard() {
   REQUIRE(has_state());
   stage_ = Stage::kNoState;
   rows_.reset();
+  coverage_ = {};
 }
 
 void LocalState::MarkDiverged() {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "engine/eventual/branch_tracker.h"
+#include "engine/eventual/coverage.h"
 #include "engine/eventual/log_set.h"
 
 namespace quorate {
@@ -25,7 +25,7 @@ class LocalState {
   LocalState(Stage stage, VersionVector replay_to);
 
   // The store is in this era from now on, and has to merge what the logs hold. Requires: kNoState.
-  void Open(const LogSet& logs, const BranchTracker& branches);
+  void Open(const LogSet& logs);
   // Becomes ready if the replay has ended. Returns whether it did so now.
   bool CheckReplay(const LogSet& logs);
   // Requires: has_state.
@@ -34,11 +34,11 @@ class LocalState {
   void MarkDiverged();
   // A new state has arrived. Requires: has_state.
   void ClearDiverged();
-  // The entries of the abandoned branch need no replay.
-  void OnBranchAdopted(OriginId origin) { replay_to_ = WithoutOrigin(replay_to_, origin); }
   // nullopt: the state is being replaced.
   void SetRows(std::optional<Digest> rows) { rows_ = rows; }
   void SetApplied(Index applied) { applied_ = applied; }
+  void SetCoverage(const Coverage& coverage) { coverage_ = coverage; }
+  void SetRedo(const std::vector<OriginAt>& redo) { coverage_.redo = redo; }
   void SetWanted(const VersionVector& entries) { wanted_ = entries; }
 
   Stage stage() const { return stage_; }
@@ -48,8 +48,7 @@ class LocalState {
   bool MayServe() const { return stage_ == Stage::kReady && !has_diverged_; }
   // A report during the replay would describe a state that is behind. A node without a state cannot mislead its peers.
   bool MayReport() const { return stage_ != Stage::kReplaying; }
-  // What the logs held when the state was opened.
-  const VersionVector& replay_to() const { return replay_to_; }
+  const Coverage& coverage() const { return coverage_; }
   // The digest of all rows; nullopt: not known.
   const std::optional<Digest>& rows() const { return rows_; }
   // The last Raft entry that the state has applied; 0: not known.
@@ -62,7 +61,8 @@ class LocalState {
  private:
   Stage stage_ = Stage::kNoState;
   bool has_diverged_ = false;
-  VersionVector replay_to_;
+  VersionVector replay_to_;  // what the logs held when the state was opened
+  Coverage coverage_;
   std::optional<Digest> rows_;
   Index applied_;
   VersionVector wanted_;

@@ -4,43 +4,38 @@
 #include <cstddef>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "engine/eventual/era_members.h"
 
 namespace quorate {
 namespace {
 
-// What the best majority holds; nullopt: there is none. This node must be part of it, because it would send the snapshot. A
-// peer that lags behind the Raft log may lack what was released before.
-std::optional<VersionVector> HeldByOneMajority(const EraContext& context, const EraCore& core) {
-  std::vector<const PeerReport*> peers;
-  for (const PeerReport& peer : core.reports.peers()) {
-    if (Contains(context.voters, peer.node) && !peer.last.spoiled &&
-        peer.applied >= core.state.applied())
-      peers.push_back(&peer);
-  }
-  const std::size_t needed = context.voters.size() / 2;
-  if (peers.size() < needed) return std::nullopt;
-  const VersionVector& have = core.logs.have();
-  std::sort(peers.begin(), peers.end(), [&](const PeerReport* a, const PeerReport* b) {
-    return std::pair(a->have.MissingOf(have), a->node) <
-           std::pair(b->have.MissingOf(have), b->node);
-  });
-  VersionVector held = core.logs.durable();
-  for (std::size_t i = 0; i < needed; ++i) held.Meet(peers[i]->have);
-  return held;
+// What the Raft log has released of this log. From cluster version 7 on, it must be covered (coverage.h).
+OriginSeq ReleasedOf(const EraContext& context, const EraCore& core, WriterId origin) {
+  return (context.has_log_per_boot ? core.state.coverage().covered : core.gate.released())
+      .Of(origin);
 }
+
+bool HasManyUnreleasedBytes(const EraContext& context, const EraCore& core, WriterId origin) {
+  const OriginLog& log = core.logs.at(origin);
+  const OriginSeq freed = std::max(ReleasedOf(context, core, origin), log.dropped().seq);
+  return context.has_log_per_boot && log.BytesAfter(freed) >= context.options.max_bytes;
+}
+
+// A snapshot that is on its way may be older than the seal.
+bool MayDelete(const EraContext& context) { return !context.only_wanted && !context.awaits_state; }
 
 // As much of `wanted` as one majority holds; nullopt unless that frees `min_entries` of some origin.
 std::optional<Release> PlanRelease(const EraContext& context, const EraCore& core,
                                    const VersionVector& wanted, std::uint64_t min_entries) {
   if (!core.state.MayServe() || core.fence.phase() != SwitchFence::Phase::kOpen)
     return std::nullopt;
-  const auto frees_enough = [&](OriginId origin, OriginSeq upto) {
+  const auto frees_enough = [&](WriterId origin, OriginSeq upto) {
     const OriginSeq freed =
-        std::max(core.gate.released().Of(origin), core.logs.at(origin).dropped().seq);
-    return upto.value() >= freed.value() + min_entries;
+        std::max(ReleasedOf(context, core, origin), core.logs.at(origin).dropped().seq);
+    // A follower can trim only what is released, and may have less disk space than the leader.
+    return upto > freed && (upto.value() - freed.value() >= min_entries ||
+                            HasManyUnreleasedBytes(context, core, origin));
   };
   if (std::ranges::none_of(core.logs.all(), [&](const auto& one) {
         return frees_enough(one.first, wanted.Of(one.first));
@@ -48,11 +43,11 @@ std::optional<Release> PlanRelease(const EraContext& context, const EraCore& cor
     return std::nullopt;
   const std::optional<VersionVector> held = HeldByOneMajority(context, core);
   if (!held) return std::nullopt;
-  Release release{core.era, {}};
+  Release release{core.era, {}, context.has_log_per_boot};
   bool is_worthwhile = false;
   for (const OriginAt& at : held->origins()) {
     const OriginSeq upto = std::min(at.seq, wanted.Of(at.origin));
-    if (upto == OriginSeq() || core.branches.forks().Has(at.origin)) continue;
+    if (upto == OriginSeq() || core.forks.Has(at.origin)) continue;
     release.upto.Raise(at.origin, upto);
     is_worthwhile = is_worthwhile || frees_enough(at.origin, upto);
   }
@@ -68,18 +63,22 @@ void LogTrimmer::Watermark::Follow(OriginSeq reported, const OriginPlace& end) {
   next = end;
 }
 
-void LogTrimmer::FollowMembers(const EraCore& core) {
+void LogTrimmer::FollowMembers(const EraContext& context, const EraCore& core) {
   for (const auto& [origin, log] : core.logs.all()) {
+    if (origin == WriterId()) continue;  // stands in until the node has an own log
     Origin& marks = origins_[origin];
     marks.stable.Follow(HeldEverywhere(core, origin), log.last());
-    marks.released.Follow(std::min(core.gate.released().Of(origin), log.durable()), log.last());
+    marks.released.Follow(std::min(ReleasedOf(context, core, origin), log.durable()), log.last());
+    marks.compactable = marks.released.reached;
+    if (!context.has_log_per_boot && marks.compactable.seq < marks.stable.reached.seq)
+      marks.compactable = marks.stable.reached;
   }
 }
 
 void LogTrimmer::TrimByCount(EraContext& context, const EraCore& core) const {
   for (const auto& [origin, marks] : origins_) {
     const OriginSeq dropped = core.logs.at(origin).dropped().seq;
-    if (marks.compactable().seq.value() >= dropped.value() + context.options.drop_every)
+    if (marks.compactable.seq.value() >= dropped.value() + context.options.drop_every)
       context.out.flush = true;
   }
   VersionVector old;
@@ -87,6 +86,7 @@ void LogTrimmer::TrimByCount(EraContext& context, const EraCore& core) const {
     // A crash may lose the unsynced entries, but not the release.
     const std::uint64_t last = log.durable().value();
     old.Raise(origin, OriginSeq(last - std::min(last, context.options.keep_most)));
+    if (context.has_log_per_boot) old.Raise(origin, HeldEverywhere(core, origin));
   }
   context.out.release = PlanRelease(context, core, old, context.options.drop_every);
 }
@@ -97,8 +97,12 @@ void LogTrimmer::TrimByBytes(EraContext& context, const EraCore& core, LogLimit 
   VersionVector unneeded;
   for (const auto& [origin, log] : core.logs.all()) {
     if (log.bytes() <= limit.bytes) continue;
-    const OriginSeq compactable =
-        std::max(HeldEverywhere(core, origin), core.gate.released().Of(origin));
+    OriginSeq compactable = ReleasedOf(context, core, origin);
+    if (context.has_log_per_boot) {
+      unneeded.Raise(origin, HeldEverywhere(core, origin));
+    } else {
+      compactable = std::max(compactable, HeldEverywhere(core, origin));
+    }
     const OriginPlace upto = log.KnownPlaceUpTo(std::min(compactable, log.merged()));
     if (upto.seq > log.dropped().seq) {
       SOMETIMES(true, "era.trimmed_for_budget");
@@ -119,7 +123,7 @@ void LogTrimmer::TrimByBytes(EraContext& context, const EraCore& core, LogLimit 
   context.out.release = PlanRelease(context, core, unneeded, 1);
 }
 
-void LogTrimmer::TrimTo(EraContext& context, const LogSet& logs, OriginId origin,
+void LogTrimmer::TrimTo(EraContext& context, const LogSet& logs, WriterId origin,
                         const OriginPlace& place) {
   const OriginLog& log = logs.at(origin);
   OriginPlace& urgent = origins_[origin].urgent;
@@ -129,30 +133,46 @@ void LogTrimmer::TrimTo(EraContext& context, const LogSet& logs, OriginId origin
   context.out.flush = true;
 }
 
+void LogTrimmer::FlushSealed(EraContext& context, const LogSet& logs) const {
+  // Besides an empty own log, only sealed logs are not listed.
+  const std::size_t empty_logs = logs.own_log().last().seq == OriginSeq() ? 1 : 0;
+  if (logs.all().size() == logs.have().origins().size() + empty_logs || !MayDelete(context)) return;
+  for (const auto& [origin, log] : logs.all()) {
+    if (origin != logs.own() && logs.IsSealed(origin) && !Contains(deleting_, origin))
+      context.out.flush = true;
+  }
+}
+
 void LogTrimmer::OnFlushStarted(const EraCore& core) {
   for (auto& [origin, marks] : origins_) {
     const OriginSeq merged = core.logs.at(origin).merged();
     OriginPlace& upto = marks.flushing;
-    upto = merged >= marks.compactable().seq ? marks.compactable() : OriginPlace();
+    upto = merged >= marks.compactable.seq ? marks.compactable : OriginPlace();
     if (upto.seq < marks.urgent.seq && marks.urgent.seq <= merged) upto = marks.urgent;
-    // A tip within the uncached part of the log could not be compared when it arrived. If it is of another branch, the repair
-    // will need these entries.
-    for (const PeerReport& peer : core.reports.peers()) {
-      const auto tip = peer.tips.find(origin);
-      if (tip == peer.tips.end() || tip->second.last == upto) continue;
-      const OriginPlace& theirs = tip->second.last;
-      if (theirs.seq >= upto.seq && theirs.stamp <= upto.stamp) upto = OriginPlace();
-    }
+  }
+  deleting_.clear();
+  for (const auto& [origin, log] : core.logs.all()) {
+    if (core.logs.IsSealed(origin)) deleting_.push_back(origin);
   }
 }
 
-void LogTrimmer::OnFlushed(EraContext& context, LogSet& logs, const Forks& forks) {
+void LogTrimmer::OnFlushed(EraContext& context, EraCore& core) {
+  LogSet& logs = core.logs;
+  for (const WriterId origin : std::exchange(deleting_, {})) {
+    if (origin == logs.own() || !logs.IsSealed(origin) || !MayDelete(context)) continue;
+    SOMETIMES(true, "era.sealed_log_deleted");
+    logs.Delete(context, origin);
+    core.feed.Forget(origin);
+    core.lag.Forget(origin);
+    origins_.erase(origin);
+  }
   for (auto& [origin, marks] : origins_) {
     const OriginPlace upto = std::exchange(marks.flushing, OriginPlace());
     OriginLog& log = logs.at(origin);
     const std::uint64_t min_entries =
         marks.urgent.seq > log.dropped().seq ? 1 : context.options.drop_every;
-    if (upto.seq.value() < log.dropped().seq.value() + min_entries || forks.Has(origin)) continue;
+    if (upto.seq.value() < log.dropped().seq.value() + min_entries || core.forks.Has(origin))
+      continue;
     SOMETIMES(true, "era.entries_dropped");
     context.out.drops.push_back({origin, upto});
     log.DropTo(upto);
@@ -161,11 +181,21 @@ void LogTrimmer::OnFlushed(EraContext& context, LogSet& logs, const Forks& forks
 
 void LogTrimmer::CancelFlush() {
   for (auto& [origin, marks] : origins_) marks.flushing = OriginPlace();
+  deleting_.clear();
 }
 
-OriginPlace LogTrimmer::StablePlace(OriginId origin) const {
+OriginPlace LogTrimmer::StablePlace(WriterId origin) const {
   const auto found = origins_.find(origin);
   return found == origins_.end() ? OriginPlace() : found->second.stable.reached;
+}
+
+bool HasLogToCompact(const EraContext& context, const EraCore& core) {
+  return std::ranges::any_of(core.logs.all(), [&](const auto& one) {
+    const OriginLog& log = one.second;
+    return log.last().seq.value() - log.dropped().seq.value() >= context.options.drop_every ||
+           (log.bytes() >= context.options.max_bytes &&
+            HasManyUnreleasedBytes(context, core, one.first));
+  });
 }
 
 // Own entries stay until they are merged: their size is what holds back further writes.

@@ -1,5 +1,7 @@
 #include "engine/eventual/merge.h"
 
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/eventual/seen.h"
@@ -58,6 +60,35 @@ absl::Status AddStoredConflict(std::string_view key, RowOverlay& rows, const Row
   return absl::OkStatus();
 }
 
+// A refresh that has lost to an earlier write would win once that write is collected.
+void NoteLostRefresh(const RowRank& loser, const RowRank& winner, FoundConflicts& found) {
+  const Version& refresh = loser.refreshed;
+  if (refresh == Version{} || winner.version == loser.version ||
+      winner.version > Version{refresh.era, refresh.ord, 0xffff})
+    return;
+  SOMETIMES(true, "era.refresh_lost_to_earlier_write");
+  found.lost_refresh = std::max(found.lost_refresh, Stamp(refresh.ord));
+}
+
+// Orders rows of equal rank. What a stub keeps comes first, so the order does not depend on which of them is stripped yet.
+auto TieBreakOf(const RowView& row) {
+  const std::uint64_t earliness = ~(row.expiry_ms - 1);  // 0 if it never expires
+  return std::tuple(row.replaced, row.seen, IsDeleteRow(row), row.is_stub(), earliness, row.value);
+}
+
+// Usually the same entry, merged again. Returns whether the row has replaced the stored one.
+absl::StatusOr<bool> MergeEqualRank(std::string_view key, const RowView& row, RowOverlay& rows) {
+  const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kValue);
+  if (!slot.ok()) return slot.status();
+  RowView stored;
+  if (!DecodeRow((*slot)->stored(), stored))
+    return absl::DataLossError("a stored row is malformed");
+  if (TieBreakOf(row) <= TieBreakOf(stored)) return false;
+  SOMETIMES(true, "era.tie_decided_by_content");
+  rows.Store(key, **slot, row);
+  return true;
+}
+
 }  // namespace
 
 absl::Status Merge(const Version& version, std::span<const EventualWrite> writes, RowOverlay& rows,
@@ -74,9 +105,13 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
     const Version there = slot.stored_version();
     const RowRank rank = RankOf(version, write);
     if (slot.rank() == rank) {
-      ++counts.repeated;
+      const absl::StatusOr<bool> has_won =
+          MergeEqualRank(write.key, IsStripped(write, stripped) ? StubOf(row) : row, rows);
+      if (!has_won.ok()) return has_won.status();
+      ++(*has_won ? counts.won : counts.repeated);
     } else if (slot.rank() < rank) {
       ++counts.won;
+      NoteLostRefresh(slot.rank(), rank, lost);
       if (write.replaced != there && IsConflict(slot.header(), row)) {
         ++counts.conflicts;
         if (absl::Status read = AddStoredConflict(write.key, rows, row, lost); !read.ok())
@@ -89,6 +124,7 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
       rows.Store(write.key, slot, row);
     } else {
       ++counts.lost;
+      NoteLostRefresh(rank, slot.rank(), lost);
       SOMETIMES(write.is_refresh && !slot.present(), "era.refresh_lost_to_delete");
       if (write.is_refresh || !IsConflict(row, slot.header())) continue;
       ++counts.conflicts;

@@ -2,7 +2,7 @@
 //
 // Model: of two versions of a key the greater one stays, whole, with its value, its expiry and what it replaced.
 //   Of two rows with the same version, the one with the later refresh stays (`RowRank`).
-//   Versions of different writes differ, so merging is commutative, associative and idempotent, and equal sets of
+//   Two boots of a node can issue the same version; the content of the rows then decides. So merging is commutative, associative and idempotent, and equal sets of
 //   entries leave equal bytes, in whatever order and however often they came.
 //   A write that loses to one that has not seen it (seen.h) is a *conflict*, unless both are deletes. It is found wherever
 //   the two meet, in either order.
@@ -30,7 +30,8 @@ struct MergeCounts {
 struct FoundConflicts {
   bool keeps_values = false;
   std::vector<Conflict> records = {};
-  bool has_seen = false;  // one of the writes has `seen`, so the cluster is at version 6
+  Stamp lost_refresh = {};  // as in `Coverage`
+  bool has_seen = false;    // one of the writes has `seen`, so the cluster is at version 6
 };
 
 // Merges the writes of one entry. Their keys outlive the overlay. `stripped`: as in `EraCleanup`.

@@ -26,12 +26,13 @@ std::vector<OriginEntry> NextMergeBatch(const EraOptions& options, const OriginL
 
 }  // namespace
 
-void MergeFeed::Restart(OriginId origin, OriginSeq merged) {
+void MergeFeed::Restart(WriterId origin, OriginSeq merged) {
   handed_out_[origin] = merged;
   reading_.erase(origin);
 }
 
 void MergeFeed::Rewind(const LogSet& logs) {
+  redoing_.clear();
   for (const auto& [origin, log] : logs.all()) handed_out_[origin] = log.merged();
 }
 
@@ -41,24 +42,34 @@ void MergeFeed::StartMerges(EraContext& context, LogSet& logs, const LocalState&
       log.TrimCache(context.options.cache_entries, context.options.cache_bytes, log.durable());
       continue;
     }
-    const OriginSeq handed_out = handed_out_[origin];
-    INVARIANT(handed_out <= log.last().seq);
-    if (handed_out != log.merged() || handed_out == log.last().seq) continue;
-    const OriginSeq first = Next(handed_out);
-    if (log.IsCached(first)) {
-      Merge(context, logs, origin, NextMergeBatch(context.options, log, first));
+    const OriginSeq first = NextOf(origin, log, state);
+    if (first == OriginSeq() || first > log.last().seq) continue;
+    if (first <= log.dropped().seq) {  // a peer that was further in the Raft log had compacted them
+      context.out.needs_state = true;
+    } else if (log.IsCached(first)) {
+      Merge(context, logs, {origin, first}, NextMergeBatch(context.options, log, first));
     } else {
       StartRead(context, logs, origin, first);
     }
   }
 }
 
-bool MergeFeed::IsMerging(const LogSet& logs, OriginId origin) const {
-  const auto found = handed_out_.find(origin);
-  return (found == handed_out_.end() ? OriginSeq() : found->second) != logs.at(origin).merged();
+OriginSeq MergeFeed::NextOf(WriterId origin, const OriginLog& log, const LocalState& state) {
+  const OriginSeq handed_out = handed_out_[origin];
+  INVARIANT(handed_out <= log.last().seq);
+  if (handed_out > log.merged() || redoing_.contains(origin)) return {};
+  const OriginSeq redo = state.coverage().RedoOf(origin);
+  return redo != OriginSeq() ? redo : Next(log.merged());
 }
 
-void MergeFeed::StartRead(EraContext& context, const LogSet& logs, OriginId origin,
+void MergeFeed::Forget(WriterId origin) {
+  handed_out_.erase(origin);
+  reading_.erase(origin);
+  merge_sizes_.erase(origin);
+  redoing_.erase(origin);
+}
+
+void MergeFeed::StartRead(EraContext& context, const LogSet& logs, WriterId origin,
                           OriginSeq first) {
   if (reading_.contains(origin)) return;
   std::size_t count = context.options.max_entries;
@@ -70,7 +81,7 @@ void MergeFeed::StartRead(EraContext& context, const LogSet& logs, OriginId orig
   context.out.reads.push_back({origin, first, last});
 }
 
-bool MergeFeed::EndRead(OriginId origin, OriginSeq before) {
+bool MergeFeed::EndRead(WriterId origin, OriginSeq before) {
   const auto reading = reading_.find(origin);
   if (reading == reading_.end() || reading->second != Next(before)) return false;
   reading_.erase(reading);
@@ -80,22 +91,30 @@ bool MergeFeed::EndRead(OriginId origin, OriginSeq before) {
 void MergeFeed::MergeRead(EraContext& context, const LogSet& logs, const LocalState& state,
                           OriginAt before, std::span<const OriginEntry> entries) {
   REQUIRE(!entries.empty());
-  if (!state.has_state() || handed_out_[before.origin] != before.seq) return;
+  const OriginLog& log = logs.at(before.origin);
+  if (!state.has_state() || NextOf(before.origin, log, state) != Next(before.seq)) return;
   SOMETIMES(!state.is_ready(), "era.replayed");
   const auto batch = PrefixWithinKeys(entries, context.options.max_entries);
   merge_sizes_[before.origin] = batch.size();
-  Merge(context, logs, before.origin, batch);
+  Merge(context, logs, {before.origin, Next(before.seq)}, batch);
 }
 
-void MergeFeed::Merge(EraContext& context, const LogSet& logs, OriginId origin,
+void MergeFeed::Merge(EraContext& context, const LogSet& logs, OriginAt first,
                       std::span<const OriginEntry> entries) {
-  OriginSeq& last = handed_out_[origin];
-  const OriginSeq first = Next(last);
-  last = OriginSeq(last.value() + entries.size());
-  context.out.merges.push_back({.origin = origin,
-                                .first = first,
+  const OriginLog& log = logs.at(first.origin);
+  OriginSeq last(first.seq.value() + entries.size() - 1);
+  if (first.seq <= log.merged()) {
+    SOMETIMES(true, "era.merged_again");
+    redoing_.insert(first.origin);
+    last = std::min(last, log.merged());
+    entries = entries.first(last.value() - first.seq.value() + 1);
+  } else {
+    handed_out_[first.origin] = last;
+  }
+  context.out.merges.push_back({.origin = first.origin,
+                                .first = first.seq,
                                 .entries = {entries.begin(), entries.end()},
-                                .after = logs.at(origin).WriteOf(last)});
+                                .after = log.WriteOf(last)});
 }
 
 }  // namespace quorate

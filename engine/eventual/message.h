@@ -18,7 +18,7 @@ namespace quorate {
 // Entries of one origin that follow `before`. `oldest`: they were asked for, and nothing that comes before them is kept any more;
 // then there may be none.
 struct EraEntries {
-  OriginId origin;
+  WriterId origin;
   OriginPlace before;
   std::vector<OriginEntry> entries;
   bool oldest = false;
@@ -26,15 +26,15 @@ struct EraEntries {
 };
 // Where the sender's log of an origin ends. Needs cluster version 4.
 struct OriginTip {
-  OriginId origin;
+  WriterId origin;
   OriginPlace last;
-  bool is_adopted = false;  // the sender has given up another branch for this one
+  bool is_adopted = false;  // set only by releases up to 0.5.0, which repaired forks
   friend bool operator==(const OriginTip&, const OriginTip&) = default;
 };
 // What the sender knows another member to hold of an origin. It only serves reports of the lag. Needs cluster version 6.
 struct MemberProgress {
   NodeId member;
-  OriginId origin;
+  WriterId origin;
   OriginSeq held;
   Stamp oldest_missing;  // 0: unknown, or it has all that the sender has
   friend bool operator==(const MemberProgress&, const MemberProgress&) = default;
@@ -59,10 +59,12 @@ struct EraHave {
   std::uint64_t members = 0;
   // The sender's refreshes that `have` does not cover were or will be made with at least this merged; nullopt: with `have`.
   std::optional<VersionVector> refresh_floor = {};
-  // How often the sender has adopted a branch in this boot. Each time, `have` may fall.
+  // Releases up to 0.5.0 count their repairs of forks here. With each, `have` may fall.
   std::uint64_t adoptions = 0;
   std::vector<OriginTip> tips = {};           // in about one message a second
   std::vector<MemberProgress> progress = {};  // with the tips
+  WriterId writer = {};                       // that the sender appends to; needs cluster version 7
+  Digest writers = {};  // with `writer`: of all members' writers, as the sender knows them
   friend bool operator==(const EraHave&, const EraHave&) = default;
 };
 // "Send me what you hold beyond this, of origins that are not yours." Answered by entries, once. `have` is not all durable:

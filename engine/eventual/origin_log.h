@@ -16,17 +16,10 @@
 #include <vector>
 
 #include "engine/eventual/entry.h"
+#include "engine/eventual/log_ends.h"
 #include "engine/log_sizes.h"
 
 namespace quorate {
-
-// A place in an origin's log: after the entry `seq`, whose stamp and chain these are. {} = before the first one.
-struct OriginPlace {
-  OriginSeq seq;
-  Stamp stamp;
-  Digest chain;
-  friend bool operator==(const OriginPlace&, const OriginPlace&) = default;
-};
 
 class OriginLog {
  public:

@@ -4,18 +4,20 @@
 #include <functional>
 
 #include "absl/container/inlined_vector.h"
-#include "engine/eventual/unproven_tip.h"
+#include "engine/eventual/log_sealer.h"
 
 namespace quorate {
 namespace {
 
 // Whether a write that is prepared now finds all of `seen`.
 bool WriteFinds(const LogSet& logs, const VersionVector& seen) {
+  if (seen.seal() > logs.have().seal()) return false;
   return std::all_of(seen.origins().begin(), seen.origins().end(), [&](const OriginAt& at) {
     // It finds this node's earlier writes even before they are merged.
     if (at.origin == logs.own()) return logs.have().Holds(at);
     const auto log = logs.all().find(at.origin);
-    return log != logs.all().end() && at.seq <= log->second.merged();
+    return (log != logs.all().end() && at.seq <= log->second.merged()) ||
+           at.seq <= logs.have().SealedEndOf(at.origin).seq;
   });
 }
 
@@ -29,8 +31,7 @@ class OwnLogCopies {
     for (const PeerReport& peer : core.reports.peers()) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
       const bool counts = peer.has_reported && peer.members_epoch <= context.members_epoch &&
-                          !core.branches.has_lost_own_entries() &&
-                          !EndsAtUnprovenTip(peer.tips, peer.have, core.logs.own(), log);
+                          !core.forks.Has(peer.node, core.logs.own());
       members_.push_back(counts ? peer.have.Of(core.logs.own()) : OriginSeq());
       // A learner may be gone soon.
       if (Contains(context.voters, peer.node)) voters_.push_back(members_.back());
@@ -62,6 +63,7 @@ EraRefusal OwnWrites::CheckAdmission(const EraContext& context, EraCore& core,
   if (pending >= context.options.max_pending ||
       core.logs.own_log().unmerged_bytes() >= context.options.max_unmerged_bytes)
     return EraRefusal::kBusy;
+  if (HasTooManyOwnLogs(context.options, core.logs)) return EraRefusal::kBusy;
   if (core.fence.phase() == SwitchFence::Phase::kPredrain &&
       core.fence.ThrottlesWrites(context, core.logs, core.reports))
     return EraRefusal::kBusy;
@@ -72,6 +74,7 @@ EraRefusal OwnWrites::CheckAdmission(const EraContext& context, EraCore& core,
 
 void OwnWrites::Enqueue(EraContext& context, EraCore& core, EraWrite write) {
   if (write.refresh_floor) {
+    write.refresh_floor = VersionVector(core.logs.have().sealed());
     for (const auto& [origin, log] : core.logs.all())
       write.refresh_floor->Raise(origin, log.durable());
   }
@@ -89,7 +92,7 @@ void OwnWrites::StartQueued(EraContext& context, EraCore& core) {
   const Duration unverified = context.verified ? Duration() : verified_by_ - context.now;
   std::erase_if(queued_, [&](const EraWrite& write) {
     const bool is_ready =
-        core.branches.AllowsWrites(context, core.logs) && WriteFinds(core.logs, write.seen) &&
+        HasOwnLog(context, core) && WriteFinds(core.logs, write.seen) &&
         (!write.refresh_floor || MayRefresh(context, core.logs, *write.refresh_floor));
     const Duration ahead{core.clock.IssuesFrom(context.options.clock).ns - context.date.ns};
     const Duration wait = std::max(ahead, unverified);

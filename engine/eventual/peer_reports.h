@@ -1,8 +1,7 @@
 // engine/eventual/peer_reports.h — what each peer of an era has reported, and whether its link is up.
 //
 // Model: a *report* is an `EraHave`. Reports can be lost, repeated and reordered, so most fields only rise. They fall
-//   only when a peer turns out to hold less than it has reported: its disk is an old copy, or it has abandoned a branch.
-// Invariants: no peer is recorded as holding more of the own log than this node does.
+//   only when a peer turns out to hold less than it has reported: its disk is an old copy.
 // Errors: what a peer sends is never asserted on.
 #pragma once
 #include <cstddef>
@@ -29,17 +28,12 @@ struct PeerReport {
   Stamp ahead;  // of its last entry that was refused as too far ahead of cluster time
 
   Index fence;                              // the latest at which it has stopped writing
-  VersionVector held_at_fence;              // what it has reported under that fence
   std::optional<VersionVector> drained_at;  // under that fence, its state was exactly this
   Digest drained_rows;                      // and had these rows,
   NodeId drained_rows_of;                   // copied from this member
 
   std::uint64_t adoptions = 0;
-  std::map<OriginId, OriginTip> tips;  // the last ones on the current link
-
-  // Whether its tip shows that its log ends at `place`. The start of a log needs no tip.
-  bool EndsAt(OriginId origin, const OriginPlace& place) const;
-  std::ptrdiff_t CountAdopted() const;
+  std::map<WriterId, OriginTip> tips;  // the last ones on the current link
   friend bool operator==(const PeerReport&, const PeerReport&) = default;
 };
 
@@ -51,35 +45,31 @@ class PeerReports {
 
   // A report is recorded in three steps: `Screen`, `RecordTip` for each tip, and `Record`.
   enum class Screening : std::uint8_t {
-    kIgnored,    // it is outdated, or cannot be trusted
+    kIgnored,    // it is outdated
     kAccepted,   // it adds to the earlier ones
     kHoldsLess,  // it replaces the earlier ones, which were forgotten
   };
-  // `own_at_boot`: the end of the own log when the state was opened.
-  Screening Screen(const EraContext& context, const LogSet& logs, OriginSeq own_at_boot,
-                   NodeId from, const EraHave& report);
-  void RecordTip(NodeId from, const OriginTip& tip, OriginId own);
-  // Requires: it claims no more of the own log than there is.
+  Screening Screen(const EraContext& context, NodeId from, const EraHave& report);
+  void RecordTip(NodeId from, const OriginTip& tip);
   void Record(NodeId from, const EraHave& report);
   // The peer has sent these entries, so it holds them.
   void RecordEntries(NodeId from, const EraEntries& entries);
   void RecordAhead(NodeId from, Stamp stamp);
-  // Afterwards this node knows as little about the peer as after a restart.
-  void Forget(NodeId node);
-  void ForgetTips(OriginId origin);
+  // More logs are sealed in this vector.
+  void OnSealed(const VersionVector& known);
 
   // In ascending order.
   const std::vector<PeerReport>& peers() const { return peers_; }
   // nullptr: the node is no peer.
   const PeerReport* Find(NodeId node) const { return FindPeer(peers_, node); }
 
-  // These go by the peers' last tips.
-  bool HasTip(NodeId node, OriginId origin) const;
-  std::vector<OriginPlace> TipsOf(OriginId origin) const;
-  std::ptrdiff_t CountAdoptedBy(NodeId node) const;
-  std::optional<OriginPlace> BranchAdoptedByPeer(OriginId origin) const;
+  // Each has also reported on its current link.
+  bool AreAllUp() const;
+  // Of the writers that the members last reported, in any order.
+  Digest DigestOfWriters(WriterId own) const;
+  std::vector<OriginPlace> TipsOf(WriterId origin) const;
 
-  void CheckInvariants(const LogSet& logs) const;
+  void CheckInvariants() const;
   friend bool operator==(const PeerReports&, const PeerReports&) = default;
 
  private:

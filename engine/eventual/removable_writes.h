@@ -22,6 +22,9 @@ class RemovableWrites {
   }
   // Entries up to this timestamp were not decoded here, so any of them may be removable.
   void OnUnknownEntries(Stamp upto) { latest_ = std::max(latest_, upto); }
+  // The state was found without tombstones, but its rows up to this timestamp may become stubs.
+  void OnRecoveredRows(Stamp upto) { recovered_ = upto; }
+  void OnStrip() { OnUnknownEntries(recovered_); }
 
   Stamp latest() const { return latest_; }
   // In this boot.
@@ -30,6 +33,7 @@ class RemovableWrites {
 
  private:
   Stamp latest_;
+  Stamp recovered_;
   std::uint64_t count_ = 0;
 };
 

@@ -46,11 +46,11 @@ void ReportSchedule::OnAsk(NodeId node, const EraAsk& ask) {
   peer.due = std::max(peer.due, Due::kNow);
 }
 
-// An entry from the origin's own node proves the branch to that node. One from a third node does not.
-void ReportSchedule::OnEntriesAccepted(const EraContext& context, NodeId from, OriginId origin) {
+// An entry from the origin's own node proves to that node that the log has not forked. One from a third node does not.
+void ReportSchedule::OnEntriesAccepted(const EraContext& context, NodeId from, WriterId origin) {
   Peer& sender = RecordOfPeer(peers_, from);
   sender.unacknowledged = context.write;
-  const NodeId owner = VoterWithOrigin(context, origin);
+  const NodeId owner = VoterWithOrigin(context, origin.origin);
   if (owner == from) {
     if (sender.tips_at == kTipsInEveryReport) sender.tips_at = context.now;
     return;
@@ -70,14 +70,6 @@ void ReportSchedule::OnPersisted(PersistSeq upto) {
 
 void ReportSchedule::IncludeTips(NodeId node) {
   RecordOfPeer(peers_, node).tips_at = kTipsInEveryReport;
-}
-
-void ReportSchedule::SendTips(const EraContext& context, NodeId node) {
-  Peer* const peer = FindPeer(peers_, node);
-  if (peer == nullptr || !context.sends_tips) return;
-  peer->tips_at = kTipsInEveryReport;
-  peer->interval = context.options.notice / 2;
-  peer->due = std::max(peer->due, Due::kNow);
 }
 
 bool ReportSchedule::AreTipsDue(NodeId node, MonoTime now) const {

@@ -23,14 +23,12 @@ class ReportSchedule {
   // The peer has asked for a report, for a quorum read.
   void OnAsk(NodeId node, const EraAsk& ask);
   // This step appends entries from the peer. They are acknowledged once they are durable.
-  void OnEntriesAccepted(const EraContext& context, NodeId from, OriginId origin);
+  void OnEntriesAccepted(const EraContext& context, NodeId from, WriterId origin);
   // More entries have become durable.
   void OnPersisted(PersistSeq upto);
 
-  // From now on every report carries tips: the peer cannot tell from a vector which branch this node holds (unproven_tip.h).
+  // From now on every report carries tips: a vector does not show a fork (forks.h).
   void IncludeTips(NodeId node);
-  // The same, beginning in this step and repeated soon. No effect if the node is no peer, or tips are not sent.
-  void SendTips(const EraContext& context, NodeId node);
 
   bool IsDue(NodeId node, MonoTime now) const {
     const Peer& peer = RecordOfPeer(peers_, node);

@@ -14,15 +14,7 @@ bool SwitchFence::Follow(const Status& status) {
   if (index == index_ && is_draining() == was_draining) return false;
   index_ = index;
   cut_ = status.cut;
-  held_by_fenced_ = {};
   drain_ = Drain::kWriting;
-  return true;
-}
-
-bool SwitchFence::AcceptEntriesOf(const PeerReport& peer) {
-  if (!is_fenced() || peer.fence != index_ || Contains(absent_, peer.node)) return false;
-  if (held_by_fenced_.Covers(peer.held_at_fence)) return false;
-  held_by_fenced_.Join(peer.held_at_fence);
   return true;
 }
 
@@ -58,11 +50,6 @@ bool SwitchFence::ThrottlesWrites(const EraContext& context, const LogSet& logs,
   return throttles;
 }
 
-OriginSeq SwitchFence::LimitOf(OriginId origin) const {
-  REQUIRE(is_fenced());
-  return std::max(cut_.Of(origin), held_by_fenced_.Of(origin));
-}
-
 VersionVector SwitchFence::HeldByParticipants(const LogSet& logs,
                                               const PeerReports& reports) const {
   VersionVector held = logs.have();
@@ -75,7 +62,6 @@ VersionVector SwitchFence::HeldByParticipants(const LogSet& logs,
 void SwitchFence::CheckInvariants() const {
   INVARIANT(!is_fenced() || phase_ >= Phase::kFenced);
   INVARIANT(is_fenced() || drain_ == Drain::kWriting);
-  INVARIANT(is_fenced() || held_by_fenced_.empty());
   INVARIANT(!pace_ || phase_ == Phase::kPredrain);
 }
 

@@ -2,6 +2,7 @@
 //
 // Model: kOpen → kPredrain → kFenced → kDraining, as the Raft log says. An abort returns to kOpen, and a snapshot can
 //   bring any phase. switch_progress.h has the conditions under which the switch may advance and complete.
+//   A fenced node accepts only the entries that the Raft log names, so no peer can move it past the cut of a logged `Complete`.
 //   While the era is fenced, reads hide no further expired keys. What any member has hidden has therefore expired by the
 //   time at which the next era begins.
 // Invariants: there is a fence index only in kFenced and kDraining; without one, this node reports kWriting.
@@ -21,8 +22,8 @@ class SwitchFence {
   enum class Phase : std::uint8_t {
     kOpen,      // there is no switch
     kPredrain,  // writes slow down while the members catch up
-    kFenced,    // no writes; only entries that a fenced peer holds are accepted
-    kDraining,  // no writes; the entries of the cut are accepted too, whatever their timestamps
+    kFenced,    // no writes, and no entries from peers
+    kDraining,  // no writes; the entries of the cut are accepted, whatever their timestamps
   };
   // The switch, as the Raft log describes it.
   struct Status {
@@ -40,8 +41,6 @@ class SwitchFence {
 
   // Returns whether the fence was set, lifted or replaced, or draining has begun or ended.
   bool Follow(const Status& status);
-  // The entries that a fenced peer holds are part of any cut, so they are accepted. Returns whether that adds any.
-  bool AcceptEntriesOf(const PeerReport& peer);
   // Returns whether it has changed, so that the peers need a report. Requires: is_fenced.
   bool SetDrain(Drain drain);
   // The entry that completes the switch has arrived, and the logs hold exactly its cut.
@@ -62,8 +61,6 @@ class SwitchFence {
   Index index() const { return index_; }
   const VersionVector& cut() const { return cut_; }
   const NodeSet& absent() const { return absent_; }
-  // The last entry of this origin that may be accepted. Requires: is_fenced.
-  OriginSeq LimitOf(OriginId origin) const;
   // What the members hold together, except absentees. It is final once all are closed.
   VersionVector HeldByParticipants(const LogSet& logs, const PeerReports& reports) const;
   // Reads hide the keys that expired by this time; 0: none.
@@ -85,7 +82,6 @@ class SwitchFence {
   Index index_;
   VersionVector cut_;
   NodeSet absent_;
-  VersionVector held_by_fenced_;
   Drain drain_ = Drain::kWriting;
   bool is_complete_ = false;
   std::optional<Pace> pace_;

@@ -8,8 +8,7 @@ SwitchFence::Drain SwitchProgress::OwnDrain() const {
   const SwitchFence& fence = core_.fence;
   const VersionVector& have = core_.logs.have();
   const bool is_closed = fence.is_fenced() && writes_.preparing() == 0 &&
-                         core_.logs.durable() == have && core_.branches.forks().empty() &&
-                         !core_.branches.has_lost_own_entries();
+                         core_.logs.durable() == have && core_.forks.empty();
   if (!is_closed) return SwitchFence::Drain::kWriting;
   const bool is_drained = IsSettled(core_) && (!fence.is_draining() || have == fence.cut());
   return is_drained ? SwitchFence::Drain::kDrained : SwitchFence::Drain::kClosed;

@@ -4,6 +4,7 @@
 //   its writes come after. Tokens of one era are joined like vectors. To a client the bytes say nothing.
 // Stored by clients: do not change the layout. Errors: `false` for bytes that `Encode` would not have written.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <string>
@@ -28,6 +29,16 @@ inline std::string Encode(const Token& token) {
   encoder.Varint(token.era);
   Encode(token.seen, encoder);
   return out;
+}
+
+// Keeps a token short: the seal of `known` takes the place of the writers that it includes.
+inline void OmitSealed(const VersionVector& known, VersionVector& seen) {
+  if (!known.sealed()) return;
+  const auto is_sealed = [&](const OriginAt& at) {
+    return at.seq <= known.SealedEndOf(at.origin).seq;
+  };
+  if (std::any_of(seen.origins().begin(), seen.origins().end(), is_sealed))
+    seen.Join(VersionVector(known.sealed()));
 }
 
 // No bytes: nothing was seen, of era 0.

@@ -1,6 +1,7 @@
 #include "engine/eventual/tombstone_collector.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "engine/eventual/era_members.h"
@@ -17,33 +18,29 @@ std::optional<Stamp> FirstExpiredStamp(const EraContext& context) {
 
 // A writer that has made no entry yet may still make one with any timestamp.
 Collect StableEntries(const EraContext& context, const EraCore& core, const LogTrimmer& trimmer) {
-  Collect stable{.era = core.era, .upto = Stamp(~std::uint64_t{0}), .needs = {}};
-  for (const OriginId writer : context.writers) {
+  Collect stable{.era = core.era,
+                 .upto = Stamp(~std::uint64_t{0}),
+                 .needs = VersionVector(core.logs.have().sealed()),
+                 .named = CurrentWriters(context, core)};
+  for (const WriterId writer : stable.named) {
     const OriginPlace place = trimmer.StablePlace(writer);
     stable.upto = std::min(stable.upto, place.stamp);
     stable.needs.Raise(writer, place.seq);
   }
-  if (context.writers.empty()) stable.upto = Stamp();
-  if (!AreFormerLogsFinal(context, core)) stable.upto = Stamp();
+  if (stable.named.empty() || !AreClosedLogsFinal(context, core, stable.named))
+    stable.upto = Stamp();
   for (const auto& [origin, log] : core.logs.all()) {
-    if (!IsWriter(context, origin)) stable.needs.Raise(origin, log.last().seq);
+    if (!Contains(stable.named, origin)) stable.needs.Raise(origin, log.last().seq);
   }
   return stable;
-}
-
-bool HasLogToCompact(const EraOptions& options, const LogSet& logs) {
-  return std::any_of(logs.all().begin(), logs.all().end(), [&](const auto& one) {
-    const OriginLog& log = one.second;
-    return log.last().seq.value() - log.dropped().seq.value() >= options.drop_every;
-  });
 }
 
 }  // namespace
 
 void TombstoneCollector::ArmTimer(const EraContext& context, const EraCore& core) {
   INVARIANT(!has_remainder_ || horizon_ != Stamp());
-  const bool has_work = has_remainder_ || core.removable.latest() > horizon_ ||
-                        HasLogToCompact(context.options, core.logs);
+  const bool has_work =
+      has_remainder_ || core.removable.latest() > horizon_ || HasLogToCompact(context, core);
   if (!core.state.has_state() || (!has_work && context.next_expiry_ms == 0)) {
     plan_at_ = kNever;
     return;
@@ -59,19 +56,32 @@ bool TombstoneCollector::TakeTimer(MonoTime now) {
   return true;
 }
 
-bool TombstoneCollector::NeedsPromise(const EraContext& context, const EraCore& core) {
-  const Stamp latest =
-      std::max(core.removable.latest(), FirstExpiredStamp(context).value_or(Stamp()));
-  return core.state.is_ready() && core.logs.own() != OriginId() &&
-         core.logs.own_log().last().stamp < latest;
+void TombstoneCollector::Promise(EraContext& context, EraCore& core,
+                                 const OwnWrites& writes) const {
+  Stamp needed = FirstExpiredStamp(context).value_or(Stamp());
+  if (core.removable.latest() > horizon_) needed = std::max(needed, core.removable.latest());
+  if (has_remainder_) needed = std::max(needed, horizon_);
+  if (!core.state.MayServe() || core.logs.own_log().last().stamp >= needed) return;
+  if (!core.reports.AreAllUp()) return;  // it would be useless, and each boot would add a log
+  if (context.only_wanted) return;       // the rest of the replay may hold a fence
+  if (writes.preparing() > 0) return;    // that write's entry promises as much
+  if (core.fence.is_fenced() || !Contains(context.voters, core.self)) return;
+  // An unverified time may be far ahead, and an entry with it would keep the node from writing until then.
+  if (!context.has_space || !context.verified || !HasOwnLog(context, core)) return;
+  const std::optional<Stamp> stamp = core.clock.Issue(context.date, context.options.clock);
+  if (!stamp) return;
+  const OriginEntry promise{*stamp, {}};
+  AppendToLog(context, core, core.logs.own(), std::span(&promise, 1));
 }
 
 void TombstoneCollector::Plan(EraContext& context, const EraCore& core, const LogTrimmer& trimmer,
                               const OwnWrites& writes) {
   Collect stable = PastRefreshes(context, core, writes, StableEntries(context, core, trimmer));
   // The Raft log already says that nothing older arrives, so the remainder may go even if a member has died since.
-  if (has_remainder_ && stable.upto < horizon_)
-    stable = {.era = core.era, .upto = horizon_, .needs = {}};
+  if (has_remainder_ && stable.upto < horizon_ &&
+      !(context.has_log_per_boot && HasUnnamedEntries(core)))
+    stable = {.era = core.era, .upto = horizon_, .needs = {}, .named = core.state.coverage().named};
+  if (!context.has_log_per_boot) stable.named.clear();
   const std::optional<Stamp> expired = FirstExpiredStamp(context);
   const bool has_rows = core.removable.latest() > horizon_ || (expired && stable.upto >= *expired);
   const bool removes_rows =
@@ -89,7 +99,8 @@ void TombstoneCollector::Plan(EraContext& context, const EraCore& core, const Lo
 Collect TombstoneCollector::PastRefreshes(const EraContext& context, const EraCore& core,
                                           const OwnWrites& writes, Collect stable) {
   const VersionVector durable = core.logs.durable();
-  std::optional<Candidate> latest = Candidate{stable.upto, durable, context.members_epoch};
+  std::optional<Candidate> latest =
+      Candidate{stable.upto, durable, context.members_epoch, stable.named};
   if (!writes.RefreshFloor(core.logs).value_or(durable).Covers(stable.needs)) latest.reset();
   for (const PeerReport& peer : core.reports.peers()) {
     if (!peer.last.refresh_floor.value_or(peer.last.have).Covers(stable.needs)) latest.reset();
@@ -101,7 +112,10 @@ Collect TombstoneCollector::PastRefreshes(const EraContext& context, const EraCo
              return HeldEverywhere(core, at.origin) >= at.seq;
            });
   };
-  if (candidate_ && candidate_->members_epoch != context.members_epoch) candidate_.reset();
+  // A new boot may run on an old disk, which lacks the stable entries.
+  if (candidate_ &&
+      (candidate_->members_epoch != context.members_epoch || candidate_->writers != stable.named))
+    candidate_.reset();
   if (!candidate_ || (latest && has_spread(*latest))) candidate_ = latest;
   if (!candidate_ || !has_spread(*candidate_))
     return {.era = core.era, .upto = Stamp(), .needs = {}};
@@ -111,9 +125,10 @@ Collect TombstoneCollector::PastRefreshes(const EraContext& context, const EraCo
   return stable;
 }
 
-// After a Collect entry from below cluster version 6, a Strip may leave stubs before the horizon.
-void TombstoneCollector::OnStrip() {
-  has_remainder_ = has_remainder_ || (!is_horizon_stored_ && horizon_ != Stamp());
+// A Strip may leave stubs before the horizon. So does one after a Collect entry from below cluster version 6.
+void TombstoneCollector::OnStrip(const Strip& strip) {
+  const bool leaves_stubs = !is_horizon_stored_ || !strip.may_delete.value_or(true);
+  has_remainder_ = has_remainder_ || (leaves_stubs && horizon_ != Stamp());
 }
 
 // An entry of a former leader may have gone further than this one.
@@ -130,6 +145,14 @@ void TombstoneCollector::OnApplied(const EraContext& context, const SwitchFence&
   const auto rows = static_cast<std::int64_t>(context.options.collect_most);
   if (has_remainder_ && !fence.is_fenced())
     plan_at_ = std::min(plan_at_, context.now + kPausePerRow * rows);
+}
+
+bool HasUnnamedEntries(const EraCore& core) {
+  const Coverage& coverage = core.state.coverage();
+  return coverage.named.empty() ||
+         std::ranges::any_of(core.logs.have().origins(), [&](const OriginAt& at) {
+           return !Contains(coverage.named, at.origin) && !coverage.covered.Holds(at);
+         });
 }
 
 }  // namespace quorate

@@ -1,7 +1,8 @@
 // engine/eventual/tombstone_collector.h — decides when tombstones and expired rows may be garbage-collected.
 //
 // Model: a tombstone may go once no older write of its key can arrive. A timestamp is *stable* if every member durably holds,
-//   of every writer, an entry that is at least as late; an idle writer makes a promise for that purpose (own_entries.h).
+//   of every writer, an entry that is at least as late; an idle writer makes a *promise*, an entry without writes.
+//   All members must also hold the same of every closed log (era_members.h).
 //   Every node plans a `Collect` (collect.h) up to the stable timestamp, and the leader logs its own. When a replica
 //   applies that entry, it removes the rows, and its *horizon* rises. An expired row is treated as deleted at its expiry time.
 // Invariants: the horizon never falls, and does not rise behind a fence.
@@ -22,15 +23,15 @@ class TombstoneCollector {
   void ArmTimer(const EraContext& context, const EraCore& core);
   // Returns whether the timer is due, and stops it if so.
   bool TakeTimer(MonoTime now);
-  // Whether the own log ends before something that is to be collected.
-  static bool NeedsPromise(const EraContext& context, const EraCore& core);
+  // Appends a promise if the own log ends before something that is to be collected, and this node may write.
+  void Promise(EraContext& context, EraCore& core, const OwnWrites& writes) const;
   // Sets `EraOut::collect` if rows may be collected.
   void Plan(EraContext& context, const EraCore& core, const LogTrimmer& trimmer,
             const OwnWrites& writes);
 
   // Raft has come to this entry, which then waits in the apply gate.
   void OnCollect(const Collect& collect) { is_horizon_stored_ = collect.stores_horizon; }
-  void OnStrip();
+  void OnStrip(const Strip& strip);
   // The entry has passed the apply gate.
   void OnPassed(const ApplyGate::Entry& entry, const SwitchFence& fence);
   // The state store has applied another Raft entry.
@@ -46,6 +47,7 @@ class TombstoneCollector {
     Stamp upto;
     VersionVector refreshes;  // covers each TTL refresh whose node had not yet merged to `upto`
     std::uint64_t members_epoch = 0;
+    WriterList writers;
     friend bool operator==(const Candidate&, const Candidate&) = default;
   };
 
@@ -60,5 +62,8 @@ class TombstoneCollector {
   RemovalPace pace_;
   MonoTime plan_at_ = kNever;
 };
+
+// Whether a removal of rows on the promises behind the horizon would start a second merge (coverage.h).
+bool HasUnnamedEntries(const EraCore& core);
 
 }  // namespace quorate

@@ -1,51 +1,61 @@
 #include "engine/eventual/vector.h"
 
 #include <algorithm>
-#include <limits>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
 namespace quorate {
 namespace {
 
-bool IsBefore(const OriginAt& at, OriginId origin) { return at.origin < origin; }
+// Stands in the first pair, in place of a writer.
+constexpr std::uint64_t kSealCode = 2 * kWriterHasBoot;
+
+bool IsBefore(const OriginAt& at, const WriterId& origin) { return at.origin < origin; }
 
 }  // namespace
 
-OriginSeq VersionVector::Of(OriginId origin) const {
+VersionVector::VersionVector(std::shared_ptr<const SealedLogs> sealed)
+    : seal_(sealed ? sealed->index : Index()), sealed_(std::move(sealed)) {}
+
+OriginSeq VersionVector::Of(WriterId origin) const {
   const auto at = std::lower_bound(at_.begin(), at_.end(), origin, IsBefore);
-  return at != at_.end() && at->origin == origin ? at->seq : OriginSeq();
+  if (at != at_.end() && at->origin == origin) return at->seq;
+  return sealed_ ? sealed_->ends.Of(origin).seq : OriginSeq();
 }
 
-void VersionVector::Advance(OriginId origin, OriginSeq seq) {
+void VersionVector::Advance(WriterId origin, OriginSeq seq) {
   REQUIRE(seq == Next(Of(origin)));
   Raise(origin, seq);
 }
 
-void VersionVector::Raise(OriginId origin, OriginSeq seq) {
+void VersionVector::Raise(WriterId origin, OriginSeq seq) {
   if (seq == OriginSeq()) return;
   const auto at = std::lower_bound(at_.begin(), at_.end(), origin, IsBefore);
   if (at != at_.end() && at->origin == origin) {
     at->seq = std::max(at->seq, seq);
-  } else {
+  } else if (!sealed_ || seq > sealed_->ends.Of(origin).seq) {
     at_.insert(at, OriginAt{origin, seq});
   }
 }
 
 void VersionVector::Join(const VersionVector& other) {
+  seal_ = std::max(seal_, other.seal_);
+  TakeTableOf(other);
   for (const OriginAt& at : other.at_) Raise(at.origin, at.seq);
 }
 
 void VersionVector::Meet(const VersionVector& other) {
-  for (OriginAt& at : at_) at.seq = std::min(at.seq, other.Of(at.origin));
-  at_.erase(std::remove_if(at_.begin(), at_.end(),
-                           [](const OriginAt& at) { return at.seq == OriginSeq(); }),
-            at_.end());
+  VersionVector common(table_index() < other.table_index() ? sealed_ : other.sealed_);
+  common.seal_ = std::min(seal_, other.seal_);
+  for (const OriginAt& at : at_) common.Raise(at.origin, std::min(at.seq, other.Of(at.origin)));
+  for (const OriginAt& at : other.at_) common.Raise(at.origin, std::min(at.seq, Of(at.origin)));
+  *this = std::move(common);
 }
 
 bool VersionVector::Covers(const VersionVector& other) const {
-  return std::all_of(other.at_.begin(), other.at_.end(),
-                     [&](const OriginAt& at) { return Holds(at); });
+  return seal_ >= other.seal_ && std::all_of(other.at_.begin(), other.at_.end(),
+                                             [&](const OriginAt& at) { return Holds(at); });
 }
 
 std::uint64_t VersionVector::MissingOf(const VersionVector& other) const {
@@ -57,41 +67,83 @@ std::uint64_t VersionVector::MissingOf(const VersionVector& other) const {
   return missing;
 }
 
+OriginPlace VersionVector::SealedEndOf(WriterId origin) const {
+  return sealed_ ? sealed_->ends.Of(origin) : OriginPlace();
+}
+
+void VersionVector::Resolve(const VersionVector& known) {
+  if (seal_ >= known.table_index()) TakeTableOf(known);
+}
+
+void VersionVector::TakeTableOf(const VersionVector& other) {
+  if (other.table_index() <= table_index()) return;
+  sealed_ = other.sealed_;
+  at_.erase(
+      std::remove_if(at_.begin(), at_.end(),
+                     [&](const OriginAt& at) { return at.seq <= sealed_->ends.Of(at.origin).seq; }),
+      at_.end());
+}
+
+VersionVector VersionVector::Expanded() const {
+  VersionVector all;
+  if (sealed_) {
+    for (const OriginEnd& end : sealed_->ends.ends()) all.Raise(end.origin, end.place.seq);
+  }
+  for (const OriginAt& at : at_) all.Raise(at.origin, at.seq);
+  return all;
+}
+
+void VersionVector::List(WriterId origin) {
+  const OriginSeq seq = Of(origin);
+  const auto at = std::lower_bound(at_.begin(), at_.end(), origin, IsBefore);
+  if (seq != OriginSeq() && (at == at_.end() || at->origin != origin))
+    at_.insert(at, OriginAt{origin, seq});
+}
+
 Digest VersionVector::digest() const {
-  Digest digest;
-  for (const OriginAt& at : at_) digest = Chain(Chain(digest, at.origin.value()), at.seq.value());
+  Digest digest{seal_.value()};
+  for (const OriginAt& at : at_) {
+    const std::uint64_t writer = at.origin.origin.value() ^ at.origin.boot.value();
+    digest = Chain(Chain(digest, writer), at.seq.value());
+  }
   return digest;
 }
 
 void Encode(const VersionVector& vector, Encoder& encoder) {
-  encoder.Varint(vector.origins().size());
+  const bool has_seal = vector.seal() != Index();
+  encoder.Varint(vector.origins().size() + (has_seal ? 1 : 0));
+  if (has_seal) {
+    encoder.Varint(kSealCode);
+    encoder.Varint(vector.seal().value());
+  }
   for (const OriginAt& at : vector.origins()) {
-    encoder.Varint(at.origin.value());
+    Encode(at.origin, encoder);
     encoder.Varint(at.seq.value());
   }
 }
 
 VersionVector DecodeVector(Decoder& decoder) {
   VersionVector vector;
-  std::uint64_t least = 0;
   for (std::uint64_t left = decoder.CountOf(2); left > 0 && decoder.ok(); --left) {
-    const std::uint64_t origin = decoder.Varint();
-    const std::uint64_t seq = decoder.Varint();
-    if (origin < least || origin > std::numeric_limits<OriginId::rep>::max() || seq == 0) {
-      decoder.Fail();
-      break;
+    const std::uint64_t code = decoder.Varint();
+    if (code == kSealCode && vector.empty()) {
+      vector.seal_ = Index(decoder.Varint());
+      if (vector.empty()) decoder.Fail();
+      continue;
     }
-    least = origin + 1;
-    vector.Raise(OriginId(static_cast<OriginId::rep>(origin)), OriginSeq(seq));
+    const OriginAt at{DecodeWriter(code, decoder), OriginSeq(decoder.Varint())};
+    if (at.seq == OriginSeq() || (!vector.at_.empty() && vector.at_.back().origin >= at.origin))
+      decoder.Fail();
+    vector.at_.push_back(at);
   }
-  return decoder.ok() ? vector : VersionVector();
+  if (!decoder.ok()) vector = {};
+  return vector;
 }
 
 std::string Render(const VersionVector& vector) {
-  std::string out = "{";
-  for (const OriginAt& at : vector.origins()) {
-    absl::StrAppend(&out, out.size() > 1 ? " " : "", at.origin.value(), ":", at.seq.value());
-  }
+  std::string out = vector.seal() == Index() ? "{" : absl::StrCat("{seal:", vector.seal().value());
+  for (const OriginAt& at : vector.origins())
+    absl::StrAppend(&out, out.size() > 1 ? " " : "", Render(at.origin), ":", at.seq.value());
   return out + "}";
 }
 

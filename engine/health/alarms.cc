@@ -337,8 +337,8 @@ constexpr AlarmRow kAlarmRows[] = {
     {"log_damaged", kOnlyWarns, FindDamagedLogs, "wait for the repair, and check the disk"},
 
     {"origin_forked", kOnlyWarns,
-     [](const Observed& seen) { return OnNode(seen.replica.fork_repair().is_alarm_on()); },
-     "wait for the repair; if the alarm stays on, replace the member that runs on an old copy"},
+     [](const Observed& seen) { return OnNode(seen.replica.has_fork()); },
+     "recover the writes of the member that has stopped with origin-forked, and replace it"},
 
     {"insecure_listen", kOnlyWarns,
      [](const Observed& seen) { return OnNode(seen.process.is_open_to_anybody); },

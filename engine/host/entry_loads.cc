@@ -83,6 +83,11 @@ void EntryLoads::OnAppended(const StateMachine* machine, const AppendEntries& ap
 void EntryLoads::OnAppended(const StateMachine* machine, const AppendOrigin& append) {
   Namespace* const state = Find(machine);
   if (state == nullptr) return;
+  if (append.first == OriginSeq(1)) {
+    std::erase_if(state->origins, [&](const auto& one) {
+      return machine->merged().SealedEndOf(one.first).seq != OriginSeq();
+    });
+  }
   LogLoads& log = state->origins[append.origin];
   if (PrefixWithinKeys(append.entries, limits_.max_examined_keys).size() < append.entries.size()) {
     log.first_appended = append.first.value() + append.entries.size();

@@ -45,7 +45,7 @@ class EntryLoads {
   };
   struct Namespace {
     LogLoads raft;
-    std::map<OriginId, LogLoads> origins;
+    std::map<WriterId, LogLoads> origins;
     std::uint64_t cache_misses = std::numeric_limits<std::uint64_t>::max();  // as last seen
     std::uint64_t keys_to_examine = 0;
   };

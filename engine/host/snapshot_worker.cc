@@ -80,7 +80,10 @@ std::optional<Input> SnapshotWorker::Check(CheckSnapshot snapshot) {
     return std::nullopt;
   }
   // Opening it finds what digests do not: replies without a session, or outside its window.
-  snapshot.answer.ok = StateMachine::Open(store_, snapshot.space, options_.kv).ok();
+  const absl::StatusOr<StateMachine> opened =
+      StateMachine::Open(store_, snapshot.space, options_.kv);
+  snapshot.answer.ok = opened.ok();
+  if (opened.ok() && opened->merged().sealed()) snapshot.answer.merged = opened->merged();
   return snapshot.answer;
 }
 

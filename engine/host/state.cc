@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "engine/base/check.h"
-#include "engine/eventual/era.h"
 
 namespace quorate::host {
 
@@ -23,16 +22,11 @@ void State::InheritFrom(const StateMachine& former, std::uint32_t era) {
   }
 }
 
-bool State::TryToGoLive(const Era* era) {
+bool State::TryToGoLive() {
   REQUIRE(stage_ == Stage::kOpening);
   if (!machine_) return false;
-  for (const OriginAt& at : must_merge_.origins()) {
-    // The former state may have shown a branch of a forked log that is longer than the adopted one.
-    const bool is_adopted = era != nullptr && era->branches().IsAdopted(at.origin);
-    const OriginSeq needed =
-        is_adopted ? std::min(at.seq, era->logs().have().Of(at.origin)) : at.seq;
-    if (machine_->merged().Of(at.origin) < needed) return false;
-  }
+  const auto is_merged = [this](const OriginAt& at) { return machine_->merged().Holds(at); };
+  if (!std::ranges::all_of(must_merge_.origins(), is_merged)) return false;
   must_merge_ = {};
   stage_ = Stage::kLive;
   return true;

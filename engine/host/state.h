@@ -18,10 +18,6 @@
 #include "engine/kv/state_machine.h"
 #include "engine/repair/damage_trap.h"
 
-namespace quorate {
-class Era;
-}  // namespace quorate
-
 namespace quorate::host {
 
 // What the fault handler needs to repeat a state's failed read.
@@ -65,8 +61,8 @@ class State {
   void InheritFrom(const StateMachine& former, std::uint32_t era);
   // The eventual writes that clients may have seen in its predecessors.
   const VersionVector& must_merge() const { return must_merge_; }
-  // Opening to live, if it is open and has merged those. `era`: the namespace's eventual era, or nullptr.
-  bool TryToGoLive(const Era* era);
+  // Opening to live, if it is open and has merged those.
+  bool TryToGoLive();
 
   // Requires: it is in StateTable::with_read_fault.
   ReadFault& read_fault();

@@ -37,7 +37,8 @@ Applied AppliedAnswer(const StateMachine& machine, const BatchAttempt& batch,
           .rows = machine.compared_digest(),
           .next_expiry_ms = machine.next_expiry_ms(),
           .has_history = machine.history() != nullptr,
-          .late = machine.meta().late};
+          .late = machine.meta().late,
+          .coverage = machine.meta().coverage};
 }
 
 // Whether the replica would stop for data loss. It ignores a failed switch to a state that it has discarded.
@@ -261,7 +262,8 @@ Worker::Attempt Worker::Try(MergeEntries& merge) {
                  .ok = batch.is_written,
                  .generation = merge.generation,
                  .rows = machine->row_digest(),
-                 .next_expiry_ms = machine->next_expiry_ms()},
+                 .next_expiry_ms = machine->next_expiry_ms(),
+                 .redo = machine->meta().coverage.redo},
           batch};
 }
 
@@ -327,7 +329,8 @@ GenerationSwitched Worker::FinishSwitch(const MapSpace& space, StateMachine* ope
                               .mode = opened->mode(),
                               .rows = opened->compared_digest(),
                               .next_expiry_ms = opened->next_expiry_ms(),
-                              .late = opened->meta().late};
+                              .late = opened->meta().late,
+                              .coverage = opened->meta().coverage};
   state->Open(std::move(*opened));
   loads_.Forget(space.group);
   clients_.OnStateChanged(space.group);
@@ -337,7 +340,7 @@ GenerationSwitched Worker::FinishSwitch(const MapSpace& space, StateMachine* ope
 
 void Worker::UnparkIfLive(GroupId group) {
   State* const opening = states_.Opening(group);
-  if (opening != nullptr && opening->TryToGoLive(replica_.era(group))) queue_.Unpark(group);
+  if (opening != nullptr && opening->TryToGoLive()) queue_.Unpark(group);
 }
 
 Worker::Attempt Worker::Try(const DropGeneration& drop) {

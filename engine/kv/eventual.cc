@@ -171,11 +171,19 @@ absl::Status StateMachine::Succeed(const StateMachine& former) {
   return absl::OkStatus();
 }
 
-absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq first,
+absl::Status StateMachine::Merge(std::uint32_t era, WriterId origin, OriginSeq first,
                                  std::span<const OriginEntry> entries, history::Feed* feed) {
   REQUIRE(map_ != nullptr);
   REQUIRE(meta_.mode.mode == Mode::kEventual && meta_.mode.era == era);
-  REQUIRE(first == Next(meta_.merged.Of(origin)));
+  const OriginSeq held = meta_.merged.Of(origin);
+  REQUIRE(first.value() - 1 <= held.value());
+  // A Raft entry may have sealed them, or restarted their second merge, since they were handed out.
+  const bool is_redo = first == meta_.coverage.RedoOf(origin);
+  const OriginSeq last(first.value() + entries.size() - 1);
+  if (!is_redo) {
+    if (last <= held) return absl::OkStatus();
+    entries = entries.last(last.value() - held.value());
+  }
   KvMeta meta = meta_;
   MergeCounts counts = merge_counts_;
   RowOverlay rows(*map_, space_);
@@ -191,8 +199,14 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
         !merged.ok())
       return merged;
     recorder.Commit();
-    meta.merged.Advance(origin, Next(meta.merged.Of(origin)));
   }
+  meta.merged.Raise(origin, last);
+  if (is_redo) meta.coverage.SetRedo({origin, last < held ? Next(last) : OriginSeq()});
+  // The meta row can store it only from cluster version 7 on.
+  const auto has_boot = [](const OriginAt& at) { return at.origin.boot != BootId(); };
+  if (conflicts.lost_refresh > meta.coverage.lost_refresh &&
+      std::ranges::any_of(meta.merged.origins(), has_boot))
+    meta.coverage.lost_refresh = conflicts.lost_refresh;
   std::vector<MapChange> changes;
   Flush(rows, changes, meta);
   changes.push_back({Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <limits>
+#include <memory>
 #include <utility>
 
 #include "engine/eventual/collect.h"
@@ -13,6 +14,7 @@
 #include "engine/kv/v1/execute.h"
 #include "engine/late/applier.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/overlay.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
@@ -46,7 +48,7 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   machine.sessions_ = SessionTable(limits);
   machine.tombstone_runs_ = TombstoneRuns(limits);
 
-  const absl::StatusOr<std::optional<std::string>> meta = map.Get(space, Table::kMeta, kMetaKey);
+  absl::StatusOr<std::optional<KvMeta>> meta = ReadMetaRows(map, space);
   if (!meta.ok()) return meta.status();
   if (!meta->has_value()) {
     for (const Table table :
@@ -60,7 +62,7 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
     machine.meta_.mode = birth;
     return machine;
   }
-  if (!DecodeMeta(**meta, machine.meta_)) return absl::DataLossError("the stored meta row is none");
+  machine.meta_ = **std::move(meta);
   if (absl::Status loaded = machine.sessions_.Load(map, space); !loaded.ok()) return loaded;
   if (machine.sessions_.digest() != machine.meta_.session_digest) {
     return absl::DataLossError("the stored sessions are not what their digest says");
@@ -128,6 +130,25 @@ void AdvanceTo(std::uint64_t date_ms, RowOverlay& rows, KvMeta& meta) {
   rows.AdvanceTo(meta.expired_before);
 }
 
+// A node that was forced into a new cluster applies it without all the entries.
+void ApplyRelease(Index index, const Entry& entry, KvMeta& meta) {
+  const std::optional<Release> release = DecodeRelease(entry.payload.bytes());
+  if (!release || !release->covers || meta.mode.mode != Mode::kEventual ||
+      release->era != meta.mode.era)
+    return;
+  meta.coverage.covered.Join(release->upto);
+  if (!release->changes_table()) return;
+  SealedLogs table{index, meta.merged.sealed() ? meta.merged.sealed()->ends : LogEnds()};
+  for (const OriginEnd& end : release->seals) {
+    if (table.ends.Of(end.origin).seq < end.place.seq) table.ends.Set(end.origin, end.place);
+  }
+  if (release->kept_ends > 0) table.ends.KeepLatest(release->kept_ends);
+  SOMETIMES(true, "era.logs_sealed");
+  const VersionVector sealed(std::make_shared<const SealedLogs>(std::move(table)));
+  meta.merged.Join(sealed);
+  meta.coverage.covered.Join(sealed);
+}
+
 // The first version that is later than all with this stamp.
 Version Behind(std::uint32_t era, Stamp upto) {
   return {.era = era, .ord = upto.value() + 1, .origin = 0};
@@ -165,7 +186,9 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kConfiguration:
       case EntryKind::kClusterVersion:
       case EntryKind::kRetireOrigin:
-      case EntryKind::kRelease:  // of logs
+        break;
+      case EntryKind::kRelease:
+        ApplyRelease(index, entry, round.meta);
         break;
       case EntryKind::kOpenSession:
         OpenSession(index, entry, round);
@@ -216,7 +239,7 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
   Flush(round.rows, round.changes, round.meta);
   sessions_.TakeHeaders(round.changes);
   round.meta.session_digest = sessions_.digest();
-  round.changes.push_back({Table::kMeta, std::string(kMetaKey), EncodeMeta(round.meta)});
+  AppendMetaRows(round.meta, &meta_, round.changes);
   StagedBatch batch{std::move(round.changes), std::move(round.meta)};
   if (staged == nullptr) return Commit(batch);
   *staged = std::move(batch);
@@ -336,9 +359,8 @@ void StateMachine::ApplySwitch(Index index, const Entry& entry, Round& round) {
   SOMETIMES(reply.status != SwitchStatus::kOtherEpoch && reply.now == round.meta.mode,
             "mode.asked_again");
   if (reply.now.era != round.meta.mode.era) {
-    round.meta.merged = {};
+    round.meta.ClearEra();
     prepared_.Clear();
-    round.meta.cleanup = {};
   }
   round.meta.mode = reply.now;
   round.results.push_back({index, index, Payload(Encode(reply))});
@@ -354,9 +376,8 @@ absl::Status StateMachine::ApplyStep(Index index, const Entry& entry, Round& rou
     if (round.meta.merged != step->upto)
       return absl::DataLossError("an era ends, and the rows are not the merge of its cut");
     round.late.OnComplete(*step);
-    round.meta.merged = {};
+    round.meta.ClearEra();
     prepared_.Clear();
-    round.meta.cleanup = {};
     const std::int64_t last_strong = history::Signed(round.meta.revision);
     round.meta.revision = Next(round.meta.revision);
     SOMETIMES(round.meta.history.has_value(), "history.restarted_after_eventual_era");
@@ -445,6 +466,11 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
   round.late.OnCollect(collect->upto);
   if (collect->stores_horizon)
     round.meta.cleanup.horizon = std::max(meta.cleanup.horizon, collect->upto.value());
+  if (collect->named.empty()) return absl::OkStatus();
+  Coverage& coverage = round.meta.coverage;
+  coverage.covered.Join(collect->needs);
+  if (collect->upto.value() == meta.cleanup.horizon) coverage.named = collect->named;
+  coverage.StartRedo(meta.merged, collect->named, collect->upto);
   return absl::OkStatus();
 }
 
@@ -463,14 +489,17 @@ absl::Status StateMachine::StripValues(const Entry& entry, Round& round) {
   for (std::string& key : *expired) keys.emplace_back(round.collected.emplace_back(std::move(key)));
   round.rows.PrefetchKeys(keys, ReadNeed::kSummary);
   EraCleanup& cleanup = round.meta.cleanup;
+  const bool may_delete = cleanup.horizon != 0 && strip->may_delete.value_or(true);
+  bool has_deleted = false;
   for (const std::string_view key : keys) {
     const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowOverlay::Slot& slot = **found;
     if (slot.stored_version() == Version{})
       return absl::DataLossError("a stored expiry has no row");
-    if (cleanup.horizon != 0 && slot.changed_by() < Behind(mode.era, Stamp(cleanup.horizon))) {
+    if (may_delete && slot.changed_by() < Behind(mode.era, Stamp(cleanup.horizon))) {
       SOMETIMES(true, "expiry.collected");
+      has_deleted = true;
       round.rows.Delete(key, slot);
     } else {
       SOMETIMES(true, "expiry.stripped");
@@ -478,6 +507,9 @@ absl::Status StateMachine::StripValues(const Entry& entry, Round& round) {
     }
   }
   cleanup.stripped = std::max(cleanup.stripped, strip->end);
+  Coverage& coverage = round.meta.coverage;
+  if (has_deleted && strip->may_delete)
+    coverage.StartRedo(round.meta.merged, coverage.named, Stamp(cleanup.horizon));
   return absl::OkStatus();
 }
 

@@ -103,8 +103,7 @@ class StateMachine {
   absl::StatusOr<Digest> RecomputeDigest() const;
 
   // ---- eventual eras ------------------------------------------------------------------------------------
-  // The rows are the merge of exactly these entries of the era: what comes twice or in another order than each
-  // origin's own is no call that may be made.
+  // The rows are the merge of exactly these entries of the era.
 
   const VersionVector& merged() const { return meta_.merged; }
   // Since it was opened.
@@ -124,8 +123,9 @@ class StateMachine {
   // Requires: IsUnconditional, within the limits, at least one write; versions ascend.
   absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command,
                                          ClusterVersion cluster = kLatestClusterVersion);
-  // Merges entries first, first + 1, … of `origin` in one batch. Requires: it is in this eventual era; first = merged + 1.
-  absl::Status Merge(std::uint32_t era, OriginId origin, OriginSeq first,
+  // Merges entries first, first + 1, … of `origin` in one batch. Requires: it is in this eventual era; No effect unless
+  // first = merged + 1, or the second merge of that log (coverage.h) continues there.
+  absl::Status Merge(std::uint32_t era, WriterId origin, OriginSeq first,
                      std::span<const OriginEntry> entries, history::Feed* feed = nullptr);
   // How far an entry that lets go of rows up to this stamp is to go, so that it takes `most` of those that were deleted and as
   // many of those that are over.

@@ -12,6 +12,7 @@
 
 #include "engine/kv/state_machine.h"
 #include "engine/late/table.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 
@@ -127,7 +128,7 @@ bool IsRowOf(Table table, std::string_view key, std::string_view value) {
   RowView row;
   switch (table) {
     case Table::kMeta:
-      return key == kMetaKey && DecodeMeta(value, meta);
+      return key == kEndsKey || (key == kMetaKey && DecodeMeta(value, meta));
     case Table::kRow:
       return DecodeRow(value, row);
     case Table::kTombstone: {

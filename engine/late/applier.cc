@@ -40,11 +40,28 @@ LateApplier::LateApplier(history::Recorder& recorder, RangeKeys& keys)
 // ---- other entries ---------------------------------------------------------------------------------------------
 
 void LateApplier::OnComplete(const SwitchStep& step) {
-  if (!meta_.mode.absent.empty()) {
-    state_.eras.push_back({meta_.mode.era, index(), meta_.mode.absent});
-    for (const OriginEnd& end : step.ends) state_.eras.back().SetCursor(end.origin, end.place);
+  const std::uint32_t era = meta_.mode.era;
+  if (!meta_.mode.absent.empty()) state_.eras.push_back({era, index(), meta_.mode.absent});
+  if (step.stores_cut) {
+    StoreCut(step);
+  } else if (!meta_.mode.absent.empty()) {
+    for (const OriginEnd& end : step.ends) state_.SetCursor(era, end);
   }
   if (meta_.cleanup.horizon != 0) OnCollect(Stamp(meta_.cleanup.horizon));
+}
+
+// A restored node may hold more of any ended era.
+void LateApplier::StoreCut(const SwitchStep& step) {
+  const std::uint32_t era = meta_.mode.era;
+  CursorTable::Map map = state_.table.ToMap();
+  LogEnds& cut = map[{era, NodeId()}];
+  if (meta_.merged.sealed()) cut = meta_.merged.sealed()->ends;
+  for (const OriginEnd& end : step.ends) cut.Set(end.origin, end.place);
+  std::erase_if(map, [&](const auto& one) {
+    const std::uint32_t later_eventual_eras = (era - one.first.first) / 2;
+    return later_eventual_eras >= limits_.max_late_eras && state_.Find(one.first.first) == nullptr;
+  });
+  state_.table.Assign(std::move(map));
 }
 
 void LateApplier::OnCollect(Stamp upto) {
@@ -79,9 +96,12 @@ void LateApplier::ForgetClosedEras() {
   for (auto era = state_.eras.end(); era != state_.eras.begin();) {
     --era;
     if (!era->debtors.empty() || era->era == meta_.mode.era) continue;
-    const bool is_needed = !IsStrongEra(era->era) || std::ranges::any_of(era->cursors, is_branch);
+    const bool is_needed = !IsStrongEra(era->era) || std::ranges::any_of(era->cursors, is_branch) ||
+                           state_.table.HasBranchIn(era->era);
     std::size_t& kept = IsStrongEra(era->era) ? kept_strong : kept_eventual;
-    if (!is_needed || ++kept > limits_.max_late_eras) era = state_.eras.erase(era);
+    if (is_needed && ++kept <= limits_.max_late_eras) continue;
+    state_.table.Erase(era->era);
+    era = state_.eras.erase(era);
   }
 }
 
@@ -167,12 +187,10 @@ LateStatus LateApplier::Run(const ClearLateList& clear) {
 
 LateStatus LateApplier::Run(const LateWrites& late) {
   const bool may_list = late.branch != NodeId() && late.era <= meta_.mode.era &&
-                        (IsStrongEra(late.era) || state_.Find(late.era) != nullptr);
+                        (IsStrongEra(late.era) || state_.Remembers(late.era));
   if (!state_.IsOpen(late.era) && !may_list) return LateStatus::kNotOpen;
-  const LateEra* const era = state_.Find(late.era);
-  const OriginPlace cursor =
-      era == nullptr ? OriginPlace() : era->CursorOf(late.origin, late.branch);
-  if (cursor != late.follows) return LateStatus::kChanged;
+  if (state_.CursorOf(late.era, late.origin, late.branch) != late.follows)
+    return LateStatus::kChanged;
   std::vector<EventualWrites> decoded(late.entries.size());
   std::vector<std::string_view> keys;
   for (std::size_t i = 0; i < decoded.size(); ++i) {
@@ -198,7 +216,9 @@ LateStatus LateApplier::Run(const LateWrites& late) {
     if (has_changed) meta_.revision = Next(meta_.revision);
     recorder_.Commit();
   }
-  state_.FindOrAdd(late.era).SetCursor(late.origin, end, late.branch);
+  // A node drains its fallback logs in order, so the oldest are complete.
+  state_.SetCursor(late.era, {late.origin, end}, late.branch,
+                   IsStrongEra(late.era) ? limits_.max_fallback_cursors : 0);
   state_.lost += late.lost;
   return LateStatus::kDone;
 }

@@ -57,6 +57,7 @@ class LateApplier {
   bool WasSeen(const Write& write, const RowView& last) const;
   ConflictWrite WriterOf(const RowView& row) const;
   RowOverlay::Slot* FindRow(std::string_view key, ReadNeed need);
+  void StoreCut(const SwitchStep& step);
   void ForgetClosedEras();
   void RaiseFloor(const Version& version);
   bool IsStrongEra(std::uint32_t era) const;

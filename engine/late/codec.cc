@@ -56,6 +56,7 @@ struct LateEncoder {
   Encoder& out;
 
   void operator()(const auto&... fields) { (Write(fields), ...); }
+  void Write(const WriterId& writer) { Encode(writer, out); }
   void Write(const Payload& payload) { out.Bytes(payload.bytes()); }
   template <class T>
   void Write(const T& x) {
@@ -88,6 +89,7 @@ struct LateDecoder {
     const std::string_view bytes = in.Bytes();
     if (!bytes.empty()) payload = Payload::AfterSpace(std::string(bytes), 0);
   }
+  void Read(WriterId& writer) { writer = DecodeWriter(in); }
   void Read(LateStatus& status) { status = UpTo(LateStatus::kNotOpen); }
   template <class T>
   void Read(T& x) {

@@ -24,7 +24,7 @@ inline Version FallbackBase(std::uint32_t era, Index applied) {
 // Consecutive entries of one origin's log, including its promises. If the cursor is at `follows`, they are decided, and it moves to `end`.
 struct LateWrites {
   std::uint32_t era = 0;
-  OriginId origin;
+  WriterId origin;
   NodeId branch =
       {};  // see `LateCursor`; with one, the writes of an era that is not open are listed
   OriginPlace follows;

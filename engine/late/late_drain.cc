@@ -3,14 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/late/place_query.h"
-#include "engine/raft/quorum.h"
-
 namespace quorate {
 namespace {
-
-// Once a majority cannot compare a short copy, the other members get so many resend periods, and then a last query.
-constexpr int kResendsBeforeLastQuery = 10;
 
 // Whether `late()` and `mode()` are of the same state, and that state includes all that the node has acted on.
 bool HasUsableLateState(const Raft& raft) {
@@ -23,26 +17,7 @@ bool IsFallbackLog(const Raft& raft, const LateLogId& id) {
 }
 
 OriginPlace AppliedCursor(const Raft& raft, const LateLogId& id, NodeId branch) {
-  const LateEra* const era = raft.late().Find(id.era);
-  return era == nullptr ? OriginPlace() : era->CursorOf(id.origin, branch);
-}
-
-bool IsOwnLateLog(const ReplicaContext& context, const LateLogId& id) {
-  const auto origin = context.catalogue.origins().find(id.origin);
-  return origin != context.catalogue.origins().end() && origin->second.node == context.self();
-}
-
-// Every debtor of a closed era has drained its logs, so only an old copy of a disk has an own log that ends elsewhere.
-bool HasWrittenSinceClose(const ReplicaContext& context, const LateLogId& id,
-                          const OriginPlace& last) {
-  const LateEra* const era = context.groups.at(id.group).late().Find(id.era);
-  return era != nullptr && IsOwnLateLog(context, id) && last != era->CursorOf(id.origin);
-}
-
-// A copy of another node's log may simply be short. A node's own log is short only on an old copy of its disk.
-bool EndsBeforeCursor(const ReplicaContext& context, const LateLogId& id, const OriginPlace& last,
-                      const OriginPlace& cursor) {
-  return !IsOwnLateLog(context, id) && last.seq < cursor.seq && last.stamp < cursor.stamp;
+  return raft.late().CursorOf(id.era, id.origin, branch);
 }
 
 const LateEra* OldestDebt(const Raft& raft) {
@@ -52,18 +27,13 @@ const LateEra* OldestDebt(const Raft& raft) {
   return nullptr;
 }
 
-// A fallback log is trimmed on its own, so it does not wait for earlier eras that are kept for their absentees.
+// A fallback log is trimmed on its own, so it does not wait for earlier eras.
 bool HoldsEntriesOfDebt(const LateLogs& late, const Raft& raft, std::uint32_t era) {
   if (ModeOfEra(raft.mode(), era) != Mode::kStrong) return late.HoldsUpTo(raft.group(), era);
   return std::ranges::any_of(late.IdsOf(raft.group()), [&](const LateLogId& id) {
     const OriginLog& log = late.logs().at(id).log;
     return id.era == era && log.dropped().seq < log.last().seq;
   });
-}
-
-bool IsQuorumWithSelf(const Raft& raft, const NodeSet& others) {
-  return IsQuorum(raft.configuration(),
-                  [&](NodeId node) { return node == raft.self() || Contains(others, node); });
 }
 
 }  // namespace
@@ -82,7 +52,7 @@ void LateDrain::Drain::Restart() {
   retry_at = kNever;
 }
 
-void LateDrain::Drive(ReplicaContext& context, bool may_keep_logs) {
+void LateDrain::Drive(ReplicaContext& context) {
   for (const GroupId group : context.groups.touched()) {
     Raft* const raft = context.groups.Find(group);
     if (raft == nullptr) continue;
@@ -95,7 +65,7 @@ void LateDrain::Drive(ReplicaContext& context, bool may_keep_logs) {
     } else {
       Forget(group);
     }
-    context.late.Release(context, *raft, may_keep_logs);
+    context.late.Release(context, *raft);
   }
 }
 
@@ -134,9 +104,15 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
   const bool is_fallback = IsFallbackLog(raft, id);
   const bool is_open = raft.late().IsOpen(id.era);
   context.late.SetChecked(id, true);
-  if (!is_fallback && !is_open && !HasWrittenSinceClose(context, id, last))
+  // A copy may simply be short. Timestamps ascend within a log, so one that is short and later has forked.
+  const OriginPlace shared = AppliedCursor(raft, id, NodeId());
+  if (last == shared || (last.seq < shared.seq && last.stamp < shared.stamp) ||
+      (!is_fallback && !raft.late().Remembers(id.era)))
     context.late.SetDecided(id, last);
-  if (late.pending() == 0) return;
+  if (late.pending() == 0) {
+    drain.cursors.erase(id);
+    return;
+  }
 
   Cursor& cursor = drain.cursors[id];
   const bool has_branch = is_fallback ? !is_open
@@ -151,62 +127,12 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
       drain.window.id == id && std::ranges::count(drain.window.sent, place, &SentPage::end) > 0;
   if (was_sent || place == last || place == late.decided || (has_branch && place == OriginPlace()))
     return OnCursorInLog(context, id, drain, place);
-  if (!is_fallback && !has_branch && EndsBeforeCursor(context, id, last, place))
-    return CheckShortCopy(context, id, cursor);
   if (place.seq <= late.decided.seq || place.seq >= last.seq)
     return OnFork(context, id, drain, place);
   context.late.SetChecked(id, false);
   if (drain.prober.is_reading()) return;
   drain.probed = place;
   drain.prober.Read(context.step, id, late.log, OriginSeq(place.seq.value() - 1));
-}
-
-// Only an absentee can be on another branch than the cut. If no member can compare its copy, that counts as decided: submitting
-// it would list every write that was overwritten since.
-void LateDrain::CheckShortCopy(ReplicaContext& context, const LateLogId& id, Cursor& cursor) {
-  StepContext& step = context.step;
-  Raft& raft = context.groups.at(id.group);
-  const OriginPlace& last = context.late.logs().at(id).log.last();
-  const NodeSet members = raft.configuration().Members();
-  const auto is_unsure = [&](NodeId node) {
-    return node == raft.self() || Contains(cursor.unsure, node);
-  };
-  const bool is_due = cursor.query_at == kNever;
-  if (!raft.late().Owes(raft.self(), id.era) || std::ranges::all_of(members, is_unsure) ||
-      (is_due && Contains(cursor.unsure, raft.self())))
-    return context.late.SetDecided(id, last);
-  context.late.SetChecked(id, false);
-  if (!is_due) return;
-  // This node joins the unsure members with its last query.
-  if (IsQuorumWithSelf(raft, cursor.unsure)) Insert(cursor.unsure, raft.self());
-  cursor.query_at = step.now.mono + step.options.resend;
-  for (const NodeId member : members) {
-    if (!is_unsure(member)) raft.Send(step, member, RepairRequest{PlaceQuery(id, last.seq)});
-  }
-}
-
-void LateDrain::OnPlace(ReplicaContext& context, NodeId from, GroupId group,
-                        const RepairReply& reply) {
-  const LateLogId id{group, reply.wanted.era, reply.wanted.origin};
-  const LateLog* const late = context.late.Find(id);
-  const auto found = drains_.find(group);
-  if (late == nullptr || late->pending() == 0 || found == drains_.end() ||
-      found->second.cursors[id].query_at == kNever)
-    return context.step.out.Drop(DropReason::kStaleReply);
-  const OriginPlace& place = reply.batch.before;
-  if (place == late->log.last()) {
-    context.late.SetDecided(id, place);
-  } else if (place.seq == late->log.last().seq) {
-    OnFork(context, id, found->second, place);
-  } else {
-    const Raft& raft = context.groups.at(group);
-    Cursor& cursor = found->second.cursors[id];
-    const bool was_quorum = IsQuorumWithSelf(raft, cursor.unsure);
-    Insert(cursor.unsure, from);
-    if (!was_quorum && IsQuorumWithSelf(raft, cursor.unsure))
-      cursor.query_at =
-          context.step.now.mono + context.step.options.resend * kResendsBeforeLastQuery;
-  }
 }
 
 void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drain& drain,
@@ -366,11 +292,6 @@ void LateDrain::ArmRetry(const StepContext& step, Drain& drain) {
 void LateDrain::OnTimer(ReplicaContext& context) {
   const StepContext& step = context.step;
   for (auto& [group, drain] : drains_) {
-    for (auto& [id, cursor] : drain.cursors) {
-      if (step.now.mono < cursor.query_at) continue;
-      cursor.query_at = kNever;
-      context.groups.Touch(group);
-    }
     if (step.now.mono < drain.retry_at) continue;
     const bool has_stalled = !drain.window.sent.empty();
     drain.pause = std::min(drain.pause * 2, step.options.election_timeout_max * 2);
@@ -384,10 +305,7 @@ void LateDrain::OnTimer(ReplicaContext& context) {
 
 MonoTime LateDrain::NextWakeup() const {
   MonoTime at = kNever;
-  for (const auto& [group, drain] : drains_) {
-    at = std::min(at, drain.retry_at);
-    for (const auto& [id, cursor] : drain.cursors) at = std::min(at, cursor.query_at);
-  }
+  for (const auto& [group, drain] : drains_) at = std::min(at, drain.retry_at);
   return at;
 }
 

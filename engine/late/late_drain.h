@@ -4,7 +4,7 @@
 //   names the current cursor, so any page may be lost or repeated. Replies are not needed: progress is the cursor in this
 //   node's applied state, and without progress the window starts over.
 //   A cursor covers entries only if the log passes through it, digest included. Otherwise all pending entries are submitted.
-//   A copy that ends before the cursor is compared with the logs of the other members (place_query.h).
+//   A copy that ends before the cursor is decided.
 // Invariants: only durable entries leave the node. A debt is settled only once the era's entries are deleted, and no restart can
 //   bring the node back to writing in that era.
 // Limits: `max_late_drains` windows per node, each of `late_window_bytes` and one more page.
@@ -24,11 +24,10 @@ class LateDrain {
  public:
   static bool IsOwnRequest(RequestId id) { return id > kFirstRequest; }
 
-  // Continues in the groups that the step has touched. `may_keep_logs`: see `LateLogs::Release`.
-  void Drive(ReplicaContext& context, bool may_keep_logs);
+  // Continues in the groups that the step has touched.
+  void Drive(ReplicaContext& context);
   // false: the read was not the drain's.
   bool OnRead(ReplicaContext& context, const OriginRead& read);
-  void OnPlace(ReplicaContext& context, NodeId from, GroupId group, const RepairReply& reply);
   void OnTimer(ReplicaContext& context);
   MonoTime NextWakeup() const;
   void Forget(GroupId group) { drains_.erase(group); }
@@ -40,8 +39,6 @@ class LateDrain {
   struct Cursor {
     NodeId branch;
     std::optional<OriginPlace> place = {};  // when it was last compared with the log
-    MonoTime query_at = kNever;             // when the query about a short copy is repeated
-    NodeSet unsure = {};                    // the members that could not answer it
   };
   struct SentPage {
     OriginPlace end;
@@ -73,7 +70,6 @@ class LateDrain {
 
   void DriveGroup(ReplicaContext& context, Raft& raft);
   static void FollowCursor(ReplicaContext& context, const LateLogId& id, Drain& drain);
-  static void CheckShortCopy(ReplicaContext& context, const LateLogId& id, Cursor& cursor);
   static void OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drain& drain,
                             const OriginPlace& place);
   static void OnFork(ReplicaContext& context, const LateLogId& id, Drain& drain,

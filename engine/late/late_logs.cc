@@ -9,18 +9,6 @@ namespace {
 // Decided entries cost only disk space, and a flush covers all namespaces.
 constexpr Duration kLateFlushDelay = Seconds(1);
 
-// Absentees compare their copies with this node's logs (place_query.h). Eras are deleted in order, so none is kept for them if that
-// would hold up a later one, or the settlement of this node's debt of an eventual era.
-std::uint32_t FirstEraKeptForAbsentees(const Raft& raft) {
-  std::uint32_t first = raft.mode().era;
-  for (std::uint32_t era = first; era-- > 0;) {
-    if (ModeOfEra(raft.mode(), era) == Mode::kStrong) continue;
-    if (!raft.late().IsOpen(era) || raft.late().Owes(raft.self(), era)) break;
-    first = era;
-  }
-  return first;
-}
-
 void CheckLateLogInvariants(const LateLog& late) {
   INVARIANT(late.log.dropped().seq <= late.decided.seq);
   INVARIANT(late.decided.seq <= late.log.last().seq);
@@ -46,7 +34,7 @@ void LateLogs::Recover(const Recovered& recovered) {
   }
 }
 
-void LateLogs::Retain(GroupId group, std::uint32_t era, const std::map<OriginId, OriginLog>& logs) {
+void LateLogs::Retain(GroupId group, std::uint32_t era, const std::map<WriterId, OriginLog>& logs) {
   groups_[group].eras[era].has_ended = true;
   for (const auto& [origin, log] : logs) {
     LateLog& late = logs_[{group, era, origin}] = {log, log.dropped(), false};
@@ -88,23 +76,27 @@ void LateLogs::SetDecided(const LateLogId& id, const OriginPlace& place) {
   if (place.seq > late.decided.seq) late.decided = place;
 }
 
-void LateLogs::TouchGroups(ReplicaContext& context) const {
-  for (const auto& [group, held] : groups_) context.groups.Touch(group);
-}
-
-void LateLogs::Release(ReplicaContext& context, const Raft& raft, bool may_keep_logs) {
+void LateLogs::Release(ReplicaContext& context, const Raft& raft) {
   REQUIRE(!raft.replays());
   const auto held = groups_.find(raft.group());
   if (held == groups_.end()) return;
   bool needs_flush = false;
-  std::uint32_t first_kept = may_keep_logs ? FirstEraKeptForAbsentees(raft) : raft.mode().era;
+  std::uint32_t first_kept = raft.mode().era;
   for (const LateLogId& id : IdsOf(raft.group())) {
     LateLog& late = logs_.at(id);
     CheckLateLogInvariants(late);
     INVARIANT(held->second.eras.contains(id.era));
     if (late.pending() > 0) first_kept = std::min(first_kept, id.era);
-    if (ModeOfEra(raft.mode(), id.era) != Mode::kStrong || late.decided == late.log.dropped())
+    if (ModeOfEra(raft.mode(), id.era) != Mode::kStrong) continue;
+    if (late.decided == late.log.dropped()) {
+      // No boot appends to it any more, and its verdicts are durable.
+      const WriterId own = context.view().writer();
+      if (late.pending() == 0 && own.boot != BootId() && id.origin != own) {
+        context.step.out.Record(DeleteOrigin{id.group, id.era, id.origin});
+        logs_.erase(id);
+      }
       continue;
+    }
     needs_flush = true;
     // While a flush is in flight, a later index would keep it from deleting anything.
     if (late.trim_to == late.decided || (held->second.awaits_flush && flush_at_ == kNever))

@@ -39,7 +39,7 @@ class LateLogs {
   // Takes the logs on disk that are of a strong era, or of an era before that of the state store.
   void Recover(const Recovered& recovered);
   // Takes over the logs of an eventual era that has ended.
-  void Retain(GroupId group, std::uint32_t era, const std::map<OriginId, OriginLog>& logs);
+  void Retain(GroupId group, std::uint32_t era, const std::map<WriterId, OriginLog>& logs);
   // Appends to a fallback log, and returns the write that holds the entries. After a restart, the node replays at least what it
   // has applied by now. Requires: the era is current and strong; the replay has ended; timestamps ascend.
   PersistSeq Append(ReplicaContext& context, const LateLogId& id, std::vector<OriginEntry> entries);
@@ -49,9 +49,7 @@ class LateLogs {
   void SetDecided(const LateLogId& id, const OriginPlace& place);
   void SetChecked(const LateLogId& id, bool is_checked) { logs_.at(id).is_checked = is_checked; }
   // Arranges for the group's decided entries to be deleted. Requires: its state is usable.
-  // `may_keep_logs`: for absentees. Nothing repairs such logs, so a damaged or full log store must not keep them.
-  void Release(ReplicaContext& context, const Raft& raft, bool may_keep_logs);
-  void TouchGroups(ReplicaContext& context) const;
+  void Release(ReplicaContext& context, const Raft& raft);
 
   void OnPersisted(GroupId group, PersistSeq upto);
   void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);
@@ -59,7 +57,7 @@ class LateLogs {
   MonoTime NextWakeup() const { return flush_at_; }
 
   const std::map<LateLogId, LateLog>& logs() const { return logs_; }
-  // By era and origin.
+  // By era and writer.
   std::vector<LateLogId> IdsOf(GroupId group) const;
   // nullptr: there is no such log.
   const LateLog* Find(const LateLogId& id) const;

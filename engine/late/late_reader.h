@@ -15,7 +15,7 @@ namespace quorate {
 struct LateLogId {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin = {};
+  WriterId origin = {};
   friend constexpr auto operator<=>(const LateLogId&, const LateLogId&) = default;
 };
 

@@ -5,17 +5,32 @@
 
 namespace quorate {
 
-OriginPlace LateEra::CursorOf(OriginId origin, NodeId branch) const {
-  for (const LateCursor& cursor : cursors) {
-    if (cursor.origin == origin && cursor.branch == branch) return cursor.place;
+OriginPlace LateState::CursorOf(std::uint32_t era, WriterId writer, NodeId branch) const {
+  if (const LateEra* const found = Find(era); found != nullptr && writer.boot == BootId()) {
+    for (const LateCursor& cursor : found->cursors) {
+      if (cursor.origin == writer.origin && cursor.branch == branch) return cursor.place;
+    }
   }
-  return {};
+  const LogEnds* const ends = table.Find(era, branch);
+  return ends == nullptr ? OriginPlace() : ends->Of(writer);
 }
 
-void LateEra::SetCursor(OriginId origin, const OriginPlace& place, NodeId branch) {
-  std::erase_if(
-      cursors, [&](const LateCursor& one) { return one.origin == origin && one.branch == branch; });
-  cursors.push_back({origin, place, branch});
+void LateState::SetCursor(std::uint32_t era, const OriginEnd& end, NodeId branch,
+                          std::size_t max_writers) {
+  std::vector<LateCursor>& cursors = FindOrAdd(era).cursors;
+  const WriterId writer = end.origin;
+  if (writer.boot == BootId()) {
+    std::erase_if(cursors, [&](const LateCursor& one) {
+      return one.origin == writer.origin && one.branch == branch;
+    });
+    cursors.push_back({writer.origin, end.place, branch});
+    return;
+  }
+  CursorTable::Map map = table.ToMap();
+  LogEnds& ends = map[{era, branch}];
+  ends.Set(writer, end.place);
+  if (max_writers > 0) ends.KeepLatest(max_writers);
+  table.Assign(std::move(map));
 }
 
 const LateEra* LateState::Find(std::uint32_t era) const {

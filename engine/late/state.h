@@ -2,17 +2,18 @@
 //
 // Model: a *late write* was acknowledged outside the Raft log and outside the cut of its era: by a member that a switch left
 //   out, or by a node in fallback. An era is *open* while its late writes are accepted: while a member has a *debt* in it, or
-//   while it is the current one and allows fallback. A *cursor* is the last decided entry of one origin's log.
+//   while it is the current one and allows fallback. A *cursor* is the last decided entry of one writer's log.
 // Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest `max_late_eras`
 //   with absentees or a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
 //   No era is open while there is a history.
-// Stored: part of the meta row; needs cluster version 6.
+// Stored: part of the meta row; needs cluster version 6. Only `table` is stored apart from it.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
 #include "engine/eventual/origin_log.h"
+#include "engine/late/cursor_table.h"
 #include "engine/options.h"
 #include "engine/raft/configuration.h"
 
@@ -29,11 +30,8 @@ struct LateEra {
   std::uint32_t era = 0;
   Index since = {};  // of the entry that created the debts
   NodeSet debtors = {};
-  std::vector<LateCursor> cursors = {};
+  std::vector<LateCursor> cursors = {};  // of the logs with boot ID 0
   friend bool operator==(const LateEra&, const LateEra&) = default;
-
-  OriginPlace CursorOf(OriginId origin, NodeId branch = {}) const;  // {} if it has none
-  void SetCursor(OriginId origin, const OriginPlace& place, NodeId branch = {});
 };
 
 struct FallbackPolicy {
@@ -71,11 +69,21 @@ struct LateState {
   std::uint64_t listed = 0;        // records, including the cleared ones
   std::uint64_t lost = 0;          // origin entries that were skipped as unreadable
   std::uint64_t lost_cleared = 0;  // `lost` when the list was last cleared
+  CursorTable table;
   friend bool operator==(const LateState&, const LateState&) = default;
 
   const LateEra* Find(std::uint32_t era) const;
   LateEra* Find(std::uint32_t era);
   LateEra& FindOrAdd(std::uint32_t era);
+  // {} if it has none.
+  OriginPlace CursorOf(std::uint32_t era, WriterId writer, NodeId branch = {}) const;
+  // `max_writers`: of its origin whose cursors are kept; 0: all.
+  void SetCursor(std::uint32_t era, const OriginEnd& end, NodeId branch = {},
+                 std::size_t max_writers = 0);
+  // Whether the cursors of this era still tell which of its entries are new.
+  bool Remembers(std::uint32_t era) const {
+    return Find(era) != nullptr || table.Find(era) != nullptr;
+  }
   bool IsOpen(std::uint32_t era) const;
   bool Owes(NodeId node, std::uint32_t era) const;
   bool AllowsFallbackOn(NodeId node) const {

@@ -200,6 +200,7 @@ std::string Encode(const SwitchStep& step) {
     encoder.U64(end.place.stamp.value());
     encoder.U64(end.place.chain.value);
   }
+  if (step.stores_cut) encoder.U8(1);
   return out;
 }
 
@@ -217,6 +218,8 @@ std::optional<SwitchStep> DecodeSwitchStep(std::string_view bytes) {
     for (const OriginAt& at : step.upto.origins())
       step.ends.push_back({at.origin, {at.seq, Stamp(decoder.U64()), Digest{decoder.U64()}}});
   }
+  step.stores_cut = decoder.left() > 0;
+  if (step.stores_cut && decoder.U8() != 1) decoder.Fail();
   const bool known = kind >= static_cast<std::uint8_t>(StepKind::kFence) &&
                      kind <= static_cast<std::uint8_t>(StepKind::kAbort) &&
                      why >= static_cast<std::uint8_t>(GivenUp::kNot) &&
@@ -255,6 +258,8 @@ SwitchReply Decide(const SwitchMode& request, Index index, const ModeState& stat
 ModeState Follow(const SwitchStep& step, Index index, const ModeState& state) {
   const ModeTransition* along = Find(state, EventOf(step.kind));
   if (along == nullptr || step.change != state.change) return state;
+  // A leader that had not applied the cut yet may have gone by the reports of an earlier boot.
+  if (step.stores_cut && state.phase == Phase::kDraining && step.upto != state.cut) return state;
   ModeState next = Go(*along, state);
   if (step.kind == StepKind::kFence) next.fence = index;
   if (step.kind == StepKind::kCut) next.cut = step.upto;

@@ -71,11 +71,6 @@ enum class StepKind : std::uint8_t {  // stored: do not renumber
   kComplete = 3,                      // the next era begins with the merge of `upto`
   kAbort = 4,                         // the era goes on
 };
-struct OriginEnd {
-  OriginId origin;
-  OriginPlace place;
-  friend bool operator==(const OriginEnd&, const OriginEnd&) = default;
-};
 struct SwitchStep {
   StepKind kind = StepKind::kFence;
   Index change;                 // of the request that it belongs to; of another one it does nothing
@@ -84,8 +79,9 @@ struct SwitchStep {
   NodeId blocked_by = {};       // kAbort
   std::uint64_t date_ms = 0;    // kComplete: rows that were to be over by then are, for good
   Digest rows = {};             // kComplete: of all that the next era begins with
-  // kComplete with absentees: one for each origin of `upto`, in its order. Their digests identify the branch of a forked log.
+  // kComplete with absentees, or with `stores_cut`: one for each writer that `upto` lists, in its order.
   std::vector<OriginEnd> ends = {};
+  bool stores_cut = false;  // for nodes that return with an old disk; from cluster version 7 on
   friend bool operator==(const SwitchStep&, const SwitchStep&) = default;
 };
 

@@ -8,8 +8,8 @@ namespace quorate {
 namespace {
 
 std::string PositionText(const LogPosition& at) {
-  if (at.origin == OriginId()) return absl::StrCat(" entry=", at.number, "/", at.term.value());
-  return absl::StrCat(" era=", at.era, " origin=", at.origin.value(), " entry=", at.number);
+  if (at.origin == WriterId()) return absl::StrCat(" entry=", at.number, "/", at.term.value());
+  return absl::StrCat(" era=", at.era, " origin=", Render(at.origin), " entry=", at.number);
 }
 
 const char* VerdictText(RepairVerdict verdict) {
@@ -91,7 +91,7 @@ const char* NameOf(ForwardVerdict verdict) {
 std::string Show(const EraMessage& message) {
   return std::visit(Match{
                         [](const EraEntries& m) {
-                          return absl::StrCat(" entries of=", m.origin.value(), " ",
+                          return absl::StrCat(" entries of=", Render(m.origin), " ",
                                               m.before.seq.value() + 1, "+", m.entries.size(),
                                               m.oldest ? " oldest" : "");
                         },

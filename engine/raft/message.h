@@ -258,6 +258,7 @@ struct RemovalNotice {
     GroupId group;
     std::uint32_t era = 0;
     OriginSeq writes;
+    BootId boot = {};  // of their log; needs cluster version 7
     friend bool operator==(const Held&, const Held&) = default;
   };
   std::vector<Held> held;

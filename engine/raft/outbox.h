@@ -94,7 +94,6 @@ struct RaftEvents {
   std::vector<Inspected> inspected;
   std::optional<Payload> catalogue_installed;
   std::optional<StopReason> fatal;
-  bool has_found_fork = false;
 
   void Clear();
 };

@@ -43,7 +43,6 @@ void RaftEvents::Clear() {
   inspected.clear();
   catalogue_installed.reset();
   fatal.reset();
-  has_found_fork = false;
 }
 
 Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)

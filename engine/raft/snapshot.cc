@@ -394,6 +394,7 @@ void Raft::OnChunkInstalled(StepContext& context, const ChunkInstalled& installe
     if (next) StartInstall(context, *std::move(next));
     return WantChunk(context);
   }
+  incoming.name.merged.Resolve(installed.merged);
   OnStateComplete(context);
 }
 

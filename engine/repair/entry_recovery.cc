@@ -107,7 +107,7 @@ class EntrySearch {
 
 }  // namespace
 
-EntryRecovery::EntryRecovery(std::uint32_t era, OriginId origin, std::vector<OriginPlace> starts,
+EntryRecovery::EntryRecovery(std::uint32_t era, WriterId origin, std::vector<OriginPlace> starts,
                              GapAnchor anchor)
     : era_(era), origin_(origin), starts_(std::move(starts)), anchor_(std::move(anchor)) {}
 

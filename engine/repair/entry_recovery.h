@@ -21,7 +21,7 @@ namespace quorate {
 class EntryRecovery {
  public:
   // `starts`: the places from which the entries up to the anchor are of use.
-  EntryRecovery(std::uint32_t era, OriginId origin, std::vector<OriginPlace> starts,
+  EntryRecovery(std::uint32_t era, WriterId origin, std::vector<OriginPlace> starts,
                 GapAnchor anchor);
 
   // The range of the state to read next.
@@ -33,7 +33,7 @@ class EntryRecovery {
 
  private:
   std::uint32_t era_;
-  OriginId origin_;
+  WriterId origin_;
   std::vector<OriginPlace> starts_;
   GapAnchor anchor_;
   RowRange range_{Table::kRow};

@@ -37,55 +37,6 @@ NodeSet OtherMembers(const Raft& raft) {
   return members;
 }
 
-// Timestamps ascend within one log.
-bool CannotShareLog(const OriginPlace& a, const OriginPlace& b) {
-  return a.seq == b.seq ? a != b : (a.seq <=> b.seq) != (a.stamp <=> b.stamp);
-}
-
-EraSlot& SlotOfOriginLog(const Logs& logs, const LogId& log) {
-  return *logs.eras().Find({log.group, log.era});
-}
-
-// Has the effect of that peer's report of a fork.
-void ReportForkAtGap(const Logs& logs, const LogId& log, NodeId peer) {
-  logs.eras().Run(logs.context(), SlotOfOriginLog(logs, log), [&](Era& era, EraContext& in) {
-    if (Contains(in.members, peer))
-      era.OnMessage(in, peer, EraEntries{log.origin, logs.EndOf(log), {}});
-  });
-}
-
-// Whether a place in a peer's log contradicts the places on either side of a gap.
-bool ContradictsGap(const LogBatch& theirs, const OriginPlace& before, const GapAnchor& anchor) {
-  const auto contradicts = [&](const OriginPlace& place) {
-    return CannotShareLog(place, before) || CannotShareLog(place, anchor.place) ||
-           (place.seq.value() == anchor.last_unreadable() && !anchor.Confirms(place));
-  };
-  OriginPlace at = theirs.before;
-  for (const OriginEntry& entry : theirs.origin_entries) {
-    if (contradicts(at)) return true;
-    at = PlaceAfter(at, entry);
-  }
-  return contradicts(at);
-}
-
-// A tip within a gap cannot be compared. But if it is adopted, and no member has the entry after it, the log ends there for all
-// others. Returns whether the fork repair is about to replace this node's log.
-bool YieldsAtGap(const Logs& logs, const LogId& log, std::uint64_t first, const OriginGap& gap,
-                 std::uint64_t in_peer_state) {
-  const Era& era = SlotOfOriginLog(logs, log).era;
-  const std::optional<OriginPlace> tip = era.reports().BranchAdoptedByPeer(log.origin);
-  if (!tip || logs.IsMaker(log.origin) || era.branches().IsAdopted(log.origin) ||
-      tip->seq.value() < first || tip->seq.value() < in_peer_state ||
-      tip->seq.value() >= gap.anchor().last_unreadable())
-    return false;
-  for (const NodeId member : OtherMembers(logs.raft(log))) {
-    if (era.reports().CountAdoptedBy(member) > 0) ReportForkAtGap(logs, log, member);
-  }
-  return std::ranges::any_of(era.branches().forks().table(), [&](const auto& one) {
-    return one.first.second == log.origin && !one.second.is_beyond_repair;
-  });
-}
-
 // What holds of a `LogRepair::Pass` after every step.
 void CheckPassInvariants(const LogId& log, const auto& pass) {
   INVARIANT(pass.gap.has_value() == (pass.hole && !log.is_raft()));
@@ -264,9 +215,6 @@ void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Repa
   if (!pass.hole || pass.hole->position != reply.wanted ||
       (pass.gap && pass.gap->wanted() != reply.wanted.number))
     return logs.step().out.Drop(DropReason::kStaleReply);
-  // The entries that would have shown the fork to that peer cannot be sent.
-  if (pass.gap && ContradictsGap(reply.batch, pass.read_upto, pass.gap->anchor()))
-    ReportForkAtGap(logs, log, from);
   if (reply.verdict != RepairVerdict::kEntries) {
     pass.hole->replies.insert_or_assign(from, reply);
     return Decide(logs, log, pass);
@@ -315,33 +263,16 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   std::uint64_t in_peer_state = 0;
   OriginPlace peer_start;                     // the latest one that this node can compact to
   bool is_lacked = hole.hopeless_rounds > 0;  // each such round clears the replies
-  bool has_forked = false;
-  std::uint64_t other_branch_start = 0;
   for (const auto& [member, reply] : hole.replies) {
-    const bool is_other_branch = pass.gap && logs.ForksOf(log).Has(member, log.origin);
-    has_forked = has_forked || is_other_branch;
-    if (is_other_branch)
-      other_branch_start = std::max(other_branch_start, reply.batch.before.seq.value());
-    is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent || is_other_branch;
-    if (reply.verdict != RepairVerdict::kInState || is_other_branch) continue;
+    is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent;
+    if (reply.verdict != RepairVerdict::kInState) continue;
     in_peer_state = std::max(in_peer_state, reply.in_state);
     const OriginPlace& start = reply.batch.before;
     if (start.seq > peer_start.seq && start.seq.value() <= in_own_state) peer_start = start;
   }
-  if (has_forked && SkipCommonEntries(logs, log, pass)) return;
   if (pass.gap && (is_lacked || in_peer_state < number) && RecoverFromRows(logs, log, pass)) return;
-  if (pass.gap && have_all_replied && YieldsAtGap(logs, log, pass.next, *pass.gap, in_peer_state))
-    return;
-  // The other branch may still have the end of the gap. If that fits, the next pass finds the rest to be common.
-  if (pass.gap && number <= other_branch_start && other_branch_start <= in_own_state &&
-      other_branch_start < pass.gap->anchor().last_unreadable()) {
-    pass.repeats = true;
-    return ContinueAt(pass, other_branch_start + 1);
-  }
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
-  const bool is_own = logs.IsOwnOrigin(log) ||
-                      (pass.gap && logs.ForksOf(log).Has(log.origin) && logs.IsMaker(log.origin));
-  const bool blocks_writes = is_own && is_lacked && in_peer_state < number;
+  const bool blocks_writes = logs.IsOwnOrigin(log) && is_lacked && in_peer_state < number;
   if (in_own_state >= number && !blocks_writes) {
     SOMETIMES(true, "repair.compacted_past_hole");
     logs.Compact(log, peer_start);
@@ -425,27 +356,6 @@ bool LogRepair::FillGap(const Logs& logs, const LogId& log, Pass& pass, LogBatch
   if (is_written) pass.read_upto = end;
   ContinueAt(pass, is_written ? end.seq.value() + 1 : pass.next);
   WakeReader(logs, log, pass);
-  return true;
-}
-
-// A forked log is not compacted, but its repair needs no entry that the other branch has too. As there, that is an entry which
-// is no later than those that the peer has compacted.
-bool LogRepair::SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass) {
-  REQUIRE(pass.gap);
-  const OriginPlace end = pass.gap->anchor().place;
-  bool is_common = false;
-  for (const auto& [member, reply] : pass.hole->replies) {
-    const OriginPlace& start = reply.batch.before;
-    const bool is_compacted = end == start || (end.seq < start.seq && end.stamp < start.stamp) ||
-                              pass.gap->anchor().Confirms(start);
-    if (!logs.ForksOf(log).Has(member, log.origin) || !is_compacted) continue;
-    logs.ForksOf(log).SetCommon(member, log.origin, std::min(end.seq, start.seq));
-    is_common = true;
-  }
-  if (!is_common) return false;
-  pass.repeats = true;
-  pass.read_upto = end;
-  ContinueAt(pass, end.seq.value() + 1);
   return true;
 }
 

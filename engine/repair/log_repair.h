@@ -90,7 +90,6 @@ class LogRepair {
   // false: the rows cannot help.
   bool RecoverFromRows(const Logs& logs, const LogId& log, const Pass& pass);
   void ReadRows(const Logs& logs);
-  static bool SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass);
   void Decide(const Logs& logs, const LogId& log, Pass& pass);
   static bool IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion version);
   static void CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole);

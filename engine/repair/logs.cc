@@ -12,7 +12,7 @@ std::vector<LogId> Logs::All() const {
   }
   for (const auto& [key, slot] : eras_.slots()) {
     for (const auto& [origin, log] : slot.era.logs().all()) {
-      if (origin != OriginId()) logs.push_back({key.first, key.second, origin});
+      if (origin != WriterId()) logs.push_back({key.first, key.second, origin});
     }
   }
   return logs;
@@ -43,13 +43,8 @@ OriginPlace Logs::StartOf(const LogId& log) const {
   return log.is_raft() ? OriginPlace() : OriginLogOf(log).dropped();
 }
 
-bool Logs::IsMaker(OriginId origin) const {
-  const auto found = context_.catalogue.origins().find(origin);
-  return found != context_.catalogue.origins().end() && found->second.node == context_.self();
-}
-
 bool Logs::IsOwnOrigin(const LogId& log) const {
-  return !log.is_raft() && SlotOf(log)->era.logs().own() == log.origin;
+  return !log.is_raft() && log.origin.origin == context_.view().writer().origin;
 }
 
 PersistSeq Logs::WriteOf(const LogId& log, std::uint64_t number) const {
@@ -135,14 +130,6 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
       era.OnLogRead(in, log.origin, tip, {*anchor.entry});
     });
   }
-  // No peer may have this branch. A merge needs only the entry.
-  const OriginSeq merged = OriginLogOf(log).merged();
-  if (!slot.era.state().has_state() || !ForksOf(log).Has(log.origin) ||
-      anchor.place.seq != Next(merged))
-    return;
-  eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
-    era.OnLogRead(in, log.origin, {merged, Stamp(), Digest()}, {*anchor.entry});
-  });
 }
 
 void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {

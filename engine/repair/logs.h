@@ -15,9 +15,9 @@ namespace quorate {
 struct LogId {
   GroupId group;
   std::uint32_t era = 0;
-  OriginId origin = {};  // 0: the Raft log
+  WriterId origin = {};  // 0: the Raft log
 
-  bool is_raft() const { return origin == OriginId(); }
+  bool is_raft() const { return origin == WriterId(); }
   friend constexpr auto operator<=>(const LogId&, const LogId&) = default;
 };
 
@@ -56,10 +56,7 @@ class Logs {
   // Where an origin log starts.
   OriginPlace StartOf(const LogId& log) const;
   OriginPlace EndOf(const LogId& log) const { return OriginLogOf(log).last(); }
-  // Whether this node has this origin, or had it until it was retired.
-  bool IsMaker(OriginId origin) const;
-  // Of the era of an origin's log.
-  Forks& ForksOf(const LogId& log) const { return SlotOf(log)->era.core().branches.forks(); }
+  // Whether a boot of this node has written the log.
   bool IsOwnOrigin(const LogId& log) const;
   // The write that holds the entries up to `number`; 0 if they are durable.
   PersistSeq WriteOf(const LogId& log, std::uint64_t number) const;

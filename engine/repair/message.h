@@ -14,7 +14,7 @@ namespace quorate {
 // Identifies one entry of a namespace: wherever it is found, it has the same content.
 struct LogPosition {
   std::uint32_t era = 0;
-  OriginId origin;           // 0: the Raft log
+  WriterId origin;           // 0: the Raft log
   std::uint64_t number = 0;  // its index, or its sequence number
   Term term;                 // of a Raft entry
   friend bool operator==(const LogPosition&, const LogPosition&) = default;
@@ -52,7 +52,8 @@ struct RepairReply {
   friend bool operator==(const RepairReply&, const RepairReply&) = default;
 };
 
-// To the leader of the system group: the sender needs a new origin in place of this one (fork_repair.h).
+// To the leader of the system group: the sender needs a new origin in place of this one. Only releases 0.3.0
+// to 0.5.0 send it, to repair a fork.
 struct OriginRequest {
   OriginId retired;
   friend bool operator==(const OriginRequest&, const OriginRequest&) = default;

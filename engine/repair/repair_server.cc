@@ -4,22 +4,13 @@
 #include <limits>
 #include <utility>
 
-#include "engine/late/late_logs.h"
-#include "engine/late/place_query.h"
-
 namespace quorate {
 namespace {
 
-const LateLog* FindEndedLog(const Logs& logs, const LogId& log) {
-  return logs.context().late.Find({log.group, log.era, log.origin});
-}
+constexpr std::uint64_t kWholeLog = std::numeric_limits<std::uint64_t>::max() - 1;
 
+// Release 0.5.0 asks for a place in an ended era's log by an origin's entry with a term. No log has that, so it learns nothing.
 bool HoldsEntry(const Logs& logs, const LogId& log, const LogPosition& wanted) {
-  if (IsPlaceQuery(wanted)) {
-    const LateLog* const late = FindEndedLog(logs, log);
-    const OriginSeq seq(wanted.number);
-    return late != nullptr && late->log.dropped().seq < seq && seq <= late->decided.seq;
-  }
   const std::optional<LogBounds> bounds = logs.BoundsOf(log);
   return bounds && bounds->Contains(wanted.number) && logs.PositionOf(log, wanted.number) == wanted;
 }
@@ -31,8 +22,13 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
   std::optional<LogBounds> bounds = logs.BoundsOf(log);
   if (bounds) reply.batch.before = logs.StartOf(log);
   if (!bounds && log.era < raft.mode().era) {
-    constexpr std::uint64_t kWholeEra = std::numeric_limits<std::uint64_t>::max() - 1;
-    bounds = {kWholeEra, kWholeEra, raft.state_fault() == StateFault::kNone ? kWholeEra : 0};
+    bounds = {kWholeLog, kWholeLog, raft.state_fault() == StateFault::kNone ? kWholeLog : 0};
+  }
+  const EraSlot* const slot = bounds ? nullptr : logs.eras().Find({log.group, log.era});
+  if (slot != nullptr) {  // the log may have been sealed and deleted
+    reply.batch.before = slot->era.logs().have().SealedEndOf(log.origin);
+    const std::uint64_t end = std::min(reply.batch.before.seq.value(), kWholeLog);
+    bounds = {end, end, end};
   }
   // A recovering node may have held the entry, and acknowledged it.
   if (log.is_raft() && raft.is_recovering()) reply.verdict = RepairVerdict::kDamaged;
@@ -41,29 +37,6 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
   reply.verdict =
       wanted.number <= bounds->in_state ? RepairVerdict::kInState : RepairVerdict::kDamaged;
   return reply;
-}
-
-PortRequest ReadWanted(const Logs& logs, const LogId& log, const LogPosition& wanted) {
-  if (!IsPlaceQuery(wanted)) return logs.Read(log, wanted.number);
-  StepContext& step = logs.step();
-  const PortRequest id = step.last_port_request = Next(step.last_port_request);
-  const OriginSeq seq(wanted.number);
-  step.out.Emit(
-      ReadOrigin{id, log.group, log.era, log.origin, seq, seq, step.options.max_append_bytes});
-  return id;
-}
-
-// A node that does not know the cut yet stays silent, and is asked again.
-void ReplyWithPlace(const Logs& logs, NodeId to, const LogId& log, const LogPosition& wanted,
-                    const LogBatch& read) {
-  Raft& raft = logs.raft(log);
-  if (log.era >= raft.mode().era || raft.replays()) return;
-  RepairReply reply = ReplyWithoutEntry(logs, log, wanted);
-  reply.batch.before = PlaceAfter(read);
-  const LateLog* const late = FindEndedLog(logs, log);
-  if (late != nullptr && late->log.dropped().seq.value() == wanted.number)
-    reply.batch.before = late->log.dropped();
-  raft.Send(logs.step(), to, std::move(reply));
 }
 
 }  // namespace
@@ -95,7 +68,7 @@ void RepairServer::Finish(const Logs& logs) {
   while (reading_ == PortRequest() && !queue_.empty()) {
     const Queued& next = queue_.front();
     if (HoldsEntry(logs, next.log, next.wanted)) {
-      reading_ = ReadWanted(logs, next.log, next.wanted);
+      reading_ = logs.Read(next.log, next.wanted.number);
     } else {
       Reply(logs, next, {});
       queue_.pop_front();
@@ -106,12 +79,10 @@ void RepairServer::Finish(const Logs& logs) {
 
 void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch) {
   if (!logs.BoundsOf({request.log.group})) return;  // the namespace was dropped
-  if (IsPlaceQuery(request.wanted))
-    return ReplyWithPlace(logs, request.from, request.log, request.wanted, batch);
   Raft& raft = logs.raft(request.log);
   const std::optional<LogBounds> bounds = logs.BoundsOf(request.log);
   const std::uint64_t last = request.wanted.number + batch.size() - 1;
-  // An origin's log may have adopted a shorter branch during the read.
+  // An origin's log may have been deleted and continued during the read.
   if (batch.size() == 0 || !bounds || (!request.log.is_raft() && last > bounds->last))
     return raft.Send(logs.step(), request.from,
                      ReplyWithoutEntry(logs, request.log, request.wanted));

@@ -4,10 +4,22 @@
 #include <utility>
 
 #include "engine/base/match.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 
 namespace quorate {
+namespace {
+
+// In an eventual era, a batch has one entry.
+bool LacksSealedEntries(const StateMachine& machine, const EntryList& entries) {
+  if (entries.empty() || entries.front().kind != EntryKind::kRelease) return false;
+  const std::optional<Release> release = DecodeRelease(entries.front().payload.bytes());
+  return release && release->covers && release->era == machine.mode().era &&
+         !machine.merged().Covers(release->upto);
+}
+
+}  // namespace
 namespace {
 
 // Adds a row's index rows, or deletes them if `value` is nullopt.
@@ -83,14 +95,17 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
       [&](const rebuild::Rewind& rewind) { return Rewind(rewind.merged); },
       [&](const rebuild::Replay& replay) {
         return Advance([&](StateMachine& machine) {
+          if (LacksSealedEntries(machine, replay.entries))
+            return absl::DataLossError("a sealed log is gone");
           std::vector<ApplyResult> results;
           return machine.Apply(Next(machine.applied().index), replay.entries, results);
         });
       },
       [&](const rebuild::Merge& merge) {
         return Advance([&](StateMachine& machine) {
-          return machine.Merge(machine.mode().era, merge.origin,
-                               Next(machine.merged().Of(merge.origin)), merge.entries);
+          const VersionVector settled = machine.meta().coverage.Settled(machine.merged());
+          return machine.Merge(machine.mode().era, merge.origin, Next(settled.Of(merge.origin)),
+                               merge.entries);
         });
       },
       [&](const rebuild::Verify&) { return Verify(); },
@@ -110,6 +125,8 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
                        .group = step.group,
                        .ok = outcome.ok(),
                        .position = {meta_.applied, meta_.mode, meta_.merged}};
+  if (!std::holds_alternative<rebuild::Verify>(step.operation))
+    done.position.merged = meta_.coverage.Settled(meta_.merged);
   if (!outcome.ok()) return done;
   done.is_done = outcome->is_done;
   done.bytes = std::move(outcome->bytes);
@@ -122,9 +139,15 @@ StateBuilder::Outcome StateBuilder::ReadMeta(const MapSpace& space,
                                              const StateMachine* open) const {
   const absl::StatusOr<ReadablePage> page = ReadPage(space, {Table::kMeta});
   if (!page.ok()) return page.status();
-  if (!page->rows.empty()) return Result{.bytes = Payload(std::string(page->rows.front().value))};
+  if (!page->rows.empty() && page->rows.back().key == kMetaKey) {
+    const std::string_view ends =
+        page->rows.size() > 1 ? page->rows.front().value : std::string_view();
+    std::string whole = JoinMetaRows(page->rows.back().value, ends);
+    if (KvMeta meta; DecodeWholeMeta(whole, meta))
+      return Result{.bytes = Payload(std::move(whole))};
+  }
   if (open == nullptr || open->space() != space) return Result();
-  return Result{.bytes = Payload(EncodeMeta(open->meta()))};
+  return Result{.bytes = Payload(EncodeWholeMeta(open->meta()))};
 }
 
 StateBuilder::Outcome StateBuilder::ReadRows(const MapSpace& space, std::string_view range) const {
@@ -170,7 +193,8 @@ StateBuilder::Outcome StateBuilder::CopyRows(Generation source) {
 StateBuilder::Outcome StateBuilder::SetTarget(const rebuild::SetTarget& target) {
   machine_.reset();
   check_.reset();
-  if (!DecodeMeta(target.meta.bytes(), meta_)) return absl::DataLossError("malformed meta row");
+  if (!DecodeWholeMeta(target.meta.bytes(), meta_))
+    return absl::DataLossError("malformed meta row");
   if (!target.is_own || gaps_.size() > options_.max_rebuild_gaps) gaps_ = DigestedTables();
   if (MatchesTarget()) gaps_.clear();
   return Result{.is_done = MatchesTarget()};
@@ -213,6 +237,7 @@ StateBuilder::Outcome StateBuilder::TakeRows(std::string_view page) {
 StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
   machine_.reset();
   meta_.merged = merged;
+  meta_.coverage.redo.clear();
   Outcome outcome = Advance([](StateMachine&) { return absl::OkStatus(); });
   if (outcome.ok()) outcome->is_done = gaps_.empty() && pending_.empty();
   return outcome;
@@ -283,8 +308,7 @@ StateBuilder::Outcome StateBuilder::Verify() {
 }
 
 absl::Status StateBuilder::WriteMeta(const KvMeta& meta) {
-  const MapChange change{Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)};
-  return map_.Write(space_, {&change, 1});
+  return WriteMetaRows(map_, space_, meta);
 }
 
 bool StateBuilder::Matches(Table table) const {

@@ -4,14 +4,20 @@
 #include <tuple>
 #include <utility>
 
+#include "engine/eventual/collect.h"
+
 namespace quorate {
 namespace {
 
 // An eventual era refuses commands, and records that only in their sessions.
-bool KeepsEventualRows(EntryKind kind) {
+bool KeepsEventualRows(const Entry& entry) {
+  const EntryKind kind = entry.kind;
+  // A state cannot be rewound to before a seal.
+  if (kind == EntryKind::kRelease)
+    return !DecodeRelease(entry.payload.bytes()).value_or(Release()).changes_table();
   return IsCommand(kind) || kind == EntryKind::kOpenSession || kind == EntryKind::kBarrier ||
          kind == EntryKind::kConfiguration || kind == EntryKind::kSetQuota ||
-         kind == EntryKind::kSwitchMode || kind == EntryKind::kRelease;
+         kind == EntryKind::kSwitchMode;
 }
 
 }  // namespace
@@ -31,35 +37,11 @@ EventualMerge::EventualMerge(StatePosition own, const std::vector<Donor>& member
   });
 }
 
-EventualMerge::EventualMerge(StatePosition own, const Donor& donor, SkippedWrites skipped)
-    : at_(std::move(own)), donors_{donor}, members_{donor.node}, skipped_(std::move(skipped)) {}
-
-EventualMerge::Action EventualMerge::TakeSkipped() {
-  REQUIRE(skipped_);
-  phase_ = Phase::kTakeSkipped;
-  if (std::optional<rebuild::Merge> writes = skipped_->TakeWrites()) return *std::move(writes);
-  return FetchRows{donor(), skipped_->NextRange()};
-}
-
-// The rows hold at least what the donor had merged before the scan, and at most what it has merged after it.
-EventualMerge::Action EventualMerge::OnSkippedRows(const Payload& bytes) {
-  if (!skipped_->NextRange().empty())
-    return skipped_->AddPage(bytes.bytes()) ? TakeSkipped() : End{};
-  const VersionVector& before = donors_.front().position.merged;
-  KvMeta after;
-  if (!DecodeMeta(bytes.bytes(), after) || after.applied.index > at_.applied.index ||
-      !after.merged.Covers(before))
-    return End{};
-  goal_ = after.merged;
-  phase_ = Phase::kRewind;
-  return rebuild::Rewind{skipped_->Combine(at_.merged, before)};
-}
-
 EventualMerge::Action EventualMerge::CatchUp() {
   if (donors_.empty()) return End{};
   phase_ = Phase::kCatchUp;
-  goal_ = at_.merged;
-  goal_.Join(donors_.front().position.merged);
+  goal_ = at_.merged.Expanded();
+  goal_.Join(donors_.front().position.merged.Expanded());
   if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
   INVARIANT(at_.merged.Covers(goal_));
   phase_ = Phase::kTake;
@@ -76,7 +58,7 @@ EventualMerge::Action EventualMerge::MergeAgain() {
   phase_ = Phase::kMergeAgain;
   if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
   INVARIANT(at_.merged.Covers(goal_));
-  INVARIANT(skipped_ || at_.applied.index == donors_.front().position.applied.index);
+  INVARIANT(at_.applied.index == donors_.front().position.applied.index);
   return has_gaps_ ? NextDonor() : End{true};
 }
 
@@ -87,7 +69,7 @@ std::optional<LogPosition> EventualMerge::NextEntry() const {
       return LogPosition{at_.mode.era, last.origin, at_.merged.Of(last.origin).value() + 1, {}};
   }
   const Index theirs = donors_.front().position.applied.index;
-  if (skipped_ || at_.applied.index == theirs) return std::nullopt;
+  if (at_.applied.index == theirs) return std::nullopt;
   return LogPosition{0, {}, std::min(at_.applied.index, theirs).value() + 1, {}};
 }
 
@@ -96,7 +78,6 @@ EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
   REQUIRE(phase_ != Phase::kConfirm);
   if (!done.ok) return End{};
   at_ = done.position;
-  if (phase_ == Phase::kTakeSkipped) return TakeSkipped();
   if (phase_ == Phase::kTake) {
     if (done.bytes.empty()) phase_ = Phase::kConfirm;
     return FetchRows{donor(), done.bytes};
@@ -107,9 +88,8 @@ EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
 
 EventualMerge::Action EventualMerge::OnRows(const Payload& bytes) {
   REQUIRE(has_donors());
-  REQUIRE(phase_ == Phase::kTake || phase_ == Phase::kConfirm || phase_ == Phase::kTakeSkipped);
+  REQUIRE(phase_ == Phase::kTake || phase_ == Phase::kConfirm);
   if (bytes.empty()) return End{};
-  if (phase_ == Phase::kTakeSkipped) return OnSkippedRows(bytes);
   if (phase_ == Phase::kTake) return rebuild::TakeRows{bytes};
   if (bytes != donors_.front().meta) return End{};
   phase_ = Phase::kRewind;
@@ -120,7 +100,7 @@ EventualMerge::Action EventualMerge::OnEntries(LogBatch batch) {
   REQUIRE(phase_ == Phase::kCatchUp || phase_ == Phase::kMergeAgain);
   REQUIRE(NextEntry());
   const LogPosition wanted = *NextEntry();
-  const bool is_raft = wanted.origin == OriginId();
+  const bool is_raft = wanted.origin == WriterId();
   const bool has_entry =
       is_raft ? !batch.entries.empty()
               : !batch.origin_entries.empty() && batch.before.seq.value() + 1 == wanted.number;
@@ -129,7 +109,7 @@ EventualMerge::Action EventualMerge::OnEntries(LogBatch batch) {
   members_asked_ = 0;
   if (!has_entry) return phase_ == Phase::kCatchUp ? NextDonor() : End{};
   if (is_raft && Index(wanted.number) <= at_.applied.index) {
-    if (!KeepsEventualRows(batch.entries.front().kind)) return NextDonor();
+    if (!KeepsEventualRows(batch.entries.front())) return NextDonor();
     donors_.front().position.applied.index = Index(wanted.number);  // as far as its rows go
     return CatchUp();
   }

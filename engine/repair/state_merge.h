@@ -17,7 +17,6 @@
 
 #include "engine/rebuild_step.h"
 #include "engine/repair/message.h"
-#include "engine/repair/skipped_writes.h"
 
 namespace quorate {
 
@@ -46,30 +45,22 @@ class EventualMerge {
 
   // Leaves out the members that cannot be donors for a state at `own`. All of them may supply entries.
   EventualMerge(StatePosition own, const std::vector<Donor>& members);
-  // Adds the skipped writes to a state without gaps, in place of steps 1 and 2. Both states may be in use.
-  EventualMerge(StatePosition own, const Donor& donor, SkippedWrites skipped);
 
-  // The origins whose skipped writes it adds.
-  std::vector<OriginId> skipped() const {
-    return skipped_ ? skipped_->origins() : std::vector<OriginId>();
-  }
   bool has_donors() const { return !donors_.empty(); }
   // Requires: has_donors().
   NodeId donor() const { return donors_.front().node; }
   const StatePosition& position() const { return at_; }
 
-  Action Start() { return skipped_ ? TakeSkipped() : CatchUp(); }
+  Action Start() { return CatchUp(); }
   Action OnStepDone(const RebuildStepDone& done);
   Action OnRows(const Payload& bytes);
   // An empty batch: that node cannot supply them.
   Action OnEntries(LogBatch batch);
 
  private:
-  enum class Phase : std::uint8_t { kCatchUp, kTake, kConfirm, kRewind, kMergeAgain, kTakeSkipped };
+  enum class Phase : std::uint8_t { kCatchUp, kTake, kConfirm, kRewind, kMergeAgain };
 
   Action CatchUp();
-  Action TakeSkipped();
-  Action OnSkippedRows(const Payload& bytes);
   Action NextDonor();
   Action MergeAgain();
   // The next entry on the way to `goal_` and the donor's index.
@@ -82,7 +73,6 @@ class EventualMerge {
   VersionVector goal_;
   Phase phase_ = Phase::kCatchUp;
   bool has_gaps_ = true;
-  std::optional<SkippedWrites> skipped_;
 };
 
 }  // namespace quorate

@@ -4,7 +4,7 @@
 
 #include "engine/base/match.h"
 #include "engine/replica/digest_tally.h"
-#include "engine/rows/meta.h"
+#include "engine/rows/meta_rows.h"
 
 namespace quorate {
 namespace {
@@ -18,8 +18,8 @@ PortRequest NewRebuildId(const Logs& logs) {
 
 std::optional<StatePosition> PositionInMeta(const Payload& bytes) {
   KvMeta meta;
-  if (!DecodeMeta(bytes.bytes(), meta)) return std::nullopt;
-  return StatePosition{meta.applied, meta.mode, meta.merged};
+  if (!DecodeWholeMeta(bytes.bytes(), meta)) return std::nullopt;
+  return StatePosition{meta.applied, meta.mode, meta.coverage.Settled(meta.merged)};
 }
 
 bool IsAtOrAfter(const StatePosition& state, const StatePosition& other) {
@@ -46,7 +46,7 @@ bool RaftLogContinues(const Raft& raft, const StatePosition& state) {
 
 // Whether this node's logs begin early enough to continue that state.
 bool LogsContinue(const Logs& logs, const Raft& raft, const StatePosition& state) {
-  const auto has_gap = [&](const Era& era, OriginId origin, const OriginLog& log) {
+  const auto has_gap = [&](const Era& era, WriterId origin, const OriginLog& log) {
     const OriginSeq merged = era.era() == state.mode.era ? state.merged.Of(origin) : OriginSeq();
     return era.era() >= state.mode.era && merged < log.dropped().seq;
   };
@@ -76,51 +76,8 @@ bool CutAtLogStart(LogBatch& batch, const OriginPlace& start) {
   return PlaceAfter(batch) == start;
 }
 
-bool AwaitsBranch(const Logs& logs, const Raft& raft) {
-  return raft.needs_state() &&
-         AnyOriginLog(logs, raft.group(), [](const Era& era, OriginId origin, const OriginLog&) {
-           return era.branches().AwaitsBranch(era.logs(), origin);
-         });
-}
-
-bool NeedsRebuild(const Logs& logs, const Raft* raft) {
-  return raft != nullptr && (raft->state_fault() == StateFault::kLost || AwaitsBranch(logs, *raft));
-}
-
-std::vector<OriginId> SkippedOrigins(const Era& era) {
-  std::vector<OriginId> origins;
-  for (const auto& [origin, log] : era.logs().all()) {
-    if (log.has_skipped()) origins.push_back(origin);
-  }
-  return origins;
-}
-
-// Only a voter has republished its branch itself.
-std::optional<EventualMerge> PlanBranchMerge(const Logs& logs, const Raft& raft,
-                                             const Payload& meta,
-                                             const std::vector<EventualMerge::Donor>& members) {
-  KvMeta own;
-  const EraSlot* const slot =
-      DecodeMeta(meta.bytes(), own) ? logs.eras().Find({raft.group(), own.mode.era}) : nullptr;
-  if (slot == nullptr || slot->era.state().has_diverged() || !Contains(slot->voters, raft.self()))
-    return std::nullopt;
-  const SkippedWrites skipped(SkippedOrigins(slot->era), own);
-  // The restored node may have applied a collection that covers the writes that it has forgotten. None does if a peer lacked them.
-  for (const OriginId origin : skipped.origins()) {
-    if (logs.IsMaker(origin) && !slot->era.reports().BranchAdoptedByPeer(origin))
-      return std::nullopt;
-  }
-  for (const EventualMerge::Donor& member : members) {
-    const StatePosition& theirs = member.position;
-    if (!member.meta.empty() && theirs.mode.era == own.mode.era &&
-        theirs.applied.index <= own.applied.index &&
-        LogsContinue(logs, raft,
-                     {own.applied, own.mode, skipped.Combine(own.merged, theirs.merged)}) &&
-        slot->era.branches().AcceptsStateOf(slot->era.logs(), slot->era.reports(), member.node,
-                                            {true, [](OriginId) { return false; }}))
-      return EventualMerge({own.applied, own.mode, own.merged}, member, skipped);
-  }
-  return std::nullopt;
+bool NeedsRebuild(const Raft* raft) {
+  return raft != nullptr && raft->state_fault() == StateFault::kLost;
 }
 
 // Whether a majority of the voters has other rows at the target's position.
@@ -132,7 +89,7 @@ bool IsOutvoted(const Target& target, const std::optional<Target>& own, std::vec
   DigestTally tally(target.owner, 1);
   for (const Target& state : states) {
     KvMeta meta;
-    if (state.position != target.position || !DecodeMeta(state.meta.bytes(), meta)) continue;
+    if (state.position != target.position || !DecodeWholeMeta(state.meta.bytes(), meta)) continue;
     const NodeId witness = state.witness == NodeId() ? state.owner : state.witness;
     tally.Add(state.owner, index, {Digest{meta.row_digest}, witness});
   }
@@ -172,13 +129,13 @@ void CheckRoundInvariants(const auto& round) {
 
 }  // namespace
 
-// A state does not say which branch of a forked log it has merged (ADR 20).
+// A state does not say which branch of a forked log it has merged (engine/eventual/forks.h).
 bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
-  // A removed member supplies no rows and never yields, but stays a peer until a state has applied its removal.
+  // A removed member supplies no rows, but stays a peer until a state has applied its removal.
   const NodeSet members = raft.configuration().Members();
-  const auto has_forked = [&](const Era& era, OriginId origin, const OriginLog&) {
-    const auto differs = [&](NodeId member) { return era.branches().forks().Has(member, origin); };
-    return era.branches().AwaitsBranch(era.logs(), origin) || std::ranges::any_of(members, differs);
+  const auto has_forked = [&](const Era& era, WriterId origin, const OriginLog&) {
+    return std::ranges::any_of(members,
+                               [&](NodeId member) { return era.forks().Has(member, origin); });
   };
   const EraSlot* const slot = logs.eras().Current(logs.context().groups, raft.group());
   const bool only_lags = slot != nullptr && !slot->era.state().has_diverged();
@@ -203,11 +160,10 @@ bool StateRebuild::IsImpossible(GroupId group) const {
 void StateRebuild::Finish(const Logs& logs) {
   const GroupSet& groups = logs.context().groups;
   for (const GroupId group : groups.touched()) {
-    if (!NeedsRebuild(logs, groups.Find(group))) continue;
+    if (!NeedsRebuild(groups.Find(group))) continue;
     lost_.try_emplace(group, Lost{logs.step().now.mono + WaitBeforeRebuild(logs.step().options)});
   }
-  std::erase_if(lost_,
-                [&](const auto& one) { return !NeedsRebuild(logs, groups.Find(one.first)); });
+  std::erase_if(lost_, [&](const auto& one) { return !NeedsRebuild(groups.Find(one.first)); });
   if (round_ &&
       (!lost_.contains(round_->group) || raft(logs).log().start().generation != round_->source))
     CancelRound(logs);
@@ -330,6 +286,7 @@ void StateRebuild::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
       return ReplayNext(logs);
     case Phase::kVerify:
       if (!done.ok) return FailTarget(logs);
+      round.at = done.position;
       return done.is_done ? Install(logs) : Run(logs, rebuild::Verify{});
   }
 }
@@ -353,7 +310,6 @@ void StateRebuild::SurveyNext(const Logs& logs) {
     round.donors.pop_front();
     return SendRequest(logs);
   }
-  if (AwaitsBranch(logs, raft(logs))) return BeginMerge(logs);
   std::vector<Target> later = round.members;
   std::erase_if(later, [](const Target& member) { return member.meta.empty(); });
   std::ranges::stable_sort(later, {}, [](const Target& one) {
@@ -423,11 +379,8 @@ void StateRebuild::BeginFill(const Logs& logs) {
 }
 
 void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
-  if (done.is_done && round_->merge && !round_->merge->skipped().empty())
-    return ContinueMerge(logs, round_->merge->Start());
   // A state that diverged before it was damaged is the last resort: its snapshots would replace the right rows.
-  if ((done.is_done || round_->merge) && !AwaitsBranch(logs, raft(logs)) &&
-      !lost_.at(round_->group).has_failed &&
+  if ((done.is_done || round_->merge) && !lost_.at(round_->group).has_failed &&
       IsOutvoted(round_->targets.front(), round_->own, round_->members, raft(logs).configuration()))
     return FailTarget(logs);
   if (done.is_done) {
@@ -444,9 +397,6 @@ void StateRebuild::FillFromNext(const Logs& logs) {
   round_->donors.pop_front();
   if (!round_->donors.empty()) return Run(logs, rebuild::Fill{});
   if (!round_->merge) return FailTarget(logs);
-  // Only a state that is in use changes while it is copied.
-  if (!round_->merge->skipped().empty() && raft(logs).state_fault() != StateFault::kNone)
-    return FailRound(logs);
   ContinueMerge(logs, round_->merge->Start());
 }
 
@@ -504,15 +454,13 @@ void StateRebuild::BeginMerge(const Logs& logs) {
   REQUIRE(!round_->merge);
   Round& round = *round_;
   if (!round.own) return FailRound(logs);
-  const bool awaits_branch = AwaitsBranch(logs, raft(logs));
   std::vector<EventualMerge::Donor> members;
   for (const Target& member : round.members) {
-    const bool is_reachable = awaits_branch || raft(logs).log().Holds(member.position.applied);
+    const bool is_reachable = raft(logs).log().Holds(member.position.applied);
     members.push_back({member.owner, is_reachable ? member.meta : Payload(), member.position});
   }
-  round.merge = awaits_branch ? PlanBranchMerge(logs, raft(logs), round.own->meta, members)
-                              : EventualMerge(round.own->position, members);
-  if (!round.merge || !round.merge->has_donors()) return FailRound(logs);
+  round.merge = EventualMerge(round.own->position, members);
+  if (!round.merge->has_donors()) return FailRound(logs);
   round.targets = {*round.own};
   round.at.reset();
   round.phase = Phase::kCopy;
@@ -603,7 +551,8 @@ void StateRebuild::ReplayNext(const Logs& logs) {
   }
   // This node may lack the target's entries, or have lost its state before their era began.
   if (target != nullptr && target->mode.era == at.mode.era) {
-    for (const OriginAt& last : target->merged.origins()) {
+    const VersionVector all = target->merged.Expanded();
+    for (const OriginAt& last : all.origins()) {
       if (at.merged.Holds(last)) continue;
       const LogPosition next{at.mode.era, last.origin, at.merged.Of(last.origin).value() + 1, {}};
       round.request = Request{round.targets.front().owner, Payload(), next};
@@ -642,7 +591,7 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
     Run(logs, rebuild::Replay{std::move(batch.entries)});
     return true;
   }
-  const OriginId origin = read.log.origin;
+  const WriterId origin = read.log.origin;
   OriginSeq upto;
   if (target != nullptr && target->mode.era == at.mode.era) {
     upto = target->merged.Of(origin);
@@ -673,18 +622,14 @@ void StateRebuild::Install(const Logs& logs) {
   Raft& own = raft(logs);
   const Target* const target = round.targets.empty() ? nullptr : &round.targets.front();
   const NodeId witness = target == nullptr ? NodeId() : target->witness;
-  const EraSlot* const slot = logs.eras().Find({round.group, round.at->mode.era});
-  const bool has_branch = round.merge && slot != nullptr && AwaitsBranch(logs, own) &&
-                          round.merge->skipped() == SkippedOrigins(slot->era);
-  if ((!has_branch && !IsTrusted(logs, own)) ||
+  if (!IsTrusted(logs, own) ||
       !own.InstallRebuilt(logs.step(), round.generation, *round.at, witness)) {
     round_->is_inconclusive = true;
     return FailRound(logs);
   }
   SOMETIMES(target == nullptr, "repair.state_replayed");
   SOMETIMES(target != nullptr && target->owner == own.self() && !round.merge, "repair.gaps_filled");
-  SOMETIMES(round.merge && !has_branch, "repair.states_merged");
-  SOMETIMES(has_branch, "fork.branch_merged");
+  SOMETIMES(round.merge.has_value(), "repair.states_merged");
   SOMETIMES(target != nullptr && target->owner != own.self(), "repair.later_state_completed");
   logs.context().groups.Touch(round.group);
   lost_.at(round.group) = {logs.step().now.mono + WaitBeforeRebuild(logs.step().options)};
@@ -713,8 +658,8 @@ bool RowServer::OnStepDone(const Logs& logs, const StateRebuild& rebuild,
   reading_.erase(found);
   Raft* const raft = logs.context().groups.Find(done.group);
   if (raft == nullptr || !done.ok) return true;  // the peer sends its request again
-  const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
-    return era.branches().forks().Has(origin);
+  const auto has_forked = [](const Era& era, WriterId origin, const OriginLog&) {
+    return era.forks().Has(origin);
   };
   // The peer may have the branch of a removed node, too.
   const bool is_withheld = request.range.empty() && (!StateRebuild::IsTrusted(logs, *raft) ||

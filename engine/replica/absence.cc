@@ -1,5 +1,7 @@
 #include "engine/replica/absence.h"
 
+#include <algorithm>
+
 namespace quorate::absence {
 namespace {
 
@@ -17,25 +19,32 @@ std::vector<OriginEnd> EndsOf(const Era& era) {
 }
 
 bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete) {
-  if (raft.mode().absent.empty()) return false;
+  if (raft.mode().absent.empty() && !complete.stores_cut) return false;
   const bool is_outside = era.writes().preparing() > 0 || EndsOf(era) != complete.ends;
+  SOMETIMES(is_outside && raft.mode().absent.empty(), "mode.participant_outside_the_cut");
   SOMETIMES(is_outside, "absentee.outside_the_cut");
   SOMETIMES(!is_outside && Contains(raft.mode().absent, raft.self()), "absentee.at_the_cut");
   return is_outside;
 }
 
-bool MayFetchForSnapshot(const StepContext& step, const Raft& raft) {
+bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era) {
   const Incoming& incoming = *raft.incoming();
   // An older snapshot does not show the fence that this node may have reported.
   if (step.version >= kClusterVersion6 && incoming.name.entry.index < raft.LeastUsableState())
+    return false;
+  // This node may have reported that it is drained, and the sender may run on an old disk with entries beyond the cut.
+  const bool has_same_fence = era.fence().is_fenced() && era.fence().index() == incoming.mode.fence;
+  const auto is_in_cut = [&](const OriginAt& at) {
+    return era.logs().have().Holds(at) || incoming.mode.cut.Holds(at);
+  };
+  if (has_same_fence && !std::ranges::all_of(incoming.name.merged.origins(), is_in_cut))
     return false;
   if (!IsFencedParticipant(incoming.mode, raft.self())) return true;
   // A state that was rebuilt here may have an absentee's rows.
   return incoming.from != raft.self() && IsFencedParticipant(incoming.mode, incoming.from);
 }
 
-// A participant that found a fork could give up the branch that it has reported for the cut. One that awaits a snapshot has
-// no state to lose, and may get it from an absentee after an abort.
+// A fork with an absentee must not block the switch. A participant that awaits a snapshot may get it from an absentee after an abort.
 bool IsIgnored(const Raft& raft, NodeId from, const EraGossip& gossip) {
   const ModeState& mode = raft.mode();
   return IsFencedParticipant(mode, raft.self()) && Contains(mode.absent, from) &&

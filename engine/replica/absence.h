@@ -1,8 +1,8 @@
 // engine/replica/absence.h — the rules that keep the absentees of a switch apart from its participants.
 //
-// Model: a fenced participant accepts only entries that a fenced participant holds, so it can acknowledge no write outside
-//   the cut. An absentee follows the log as far as its entries allow, and then needs a snapshot. Its state has no fault,
-//   so it raises no alarm.
+// Model: a fenced participant accepts only the entries of the cut, so it can acknowledge no write outside
+//   it. An absentee follows the log as far as its entries allow, and then needs a snapshot. Its state has no fault,
+//   so it raises no alarm. From cluster version 7 on, any node that is not exactly at the cut does the same: its disk is old.
 // Source: docs/internals/mode_switch.md.
 #pragma once
 #include <vector>
@@ -13,12 +13,12 @@
 
 namespace quorate::absence {
 
-// Where the era's non-empty logs end.
+// Where the logs end that the era's vector lists.
 std::vector<OriginEnd> EndsOf(const Era& era);
 // Whether this replica needs a snapshot instead of applying the step that completes the switch.
 bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete);
 // Whether this replica may fetch the entries that its incoming snapshot covers. Requires: there is one.
-bool MayFetchForSnapshot(const StepContext& step, const Raft& raft);
+bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era);
 // Whether the message is an absentee's, and must not reach the fenced era.
 bool IsIgnored(const Raft& raft, NodeId from, const EraGossip& gossip);
 // Tells a sender that was left out that its era has ended, or acts on that notice.

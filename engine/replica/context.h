@@ -22,8 +22,15 @@ struct ReplicaView {
   const ClusterClock& clock;
   PersistSeq durable;  // the latest write that is durable
   const LateLogs& late;
+  BootId boot_id;
 
   NodeId self() const { return identity.node; }
+  // Whose logs this node appends to; {}: it has no origin yet. During the replay of the catalogue it may be out of date.
+  WriterId writer() const {
+    const OriginId origin = catalogue.OriginOf(self(), identity.incarnation);
+    const bool has_boot = origin != OriginId() && catalogue.version() >= kClusterVersion7;
+    return {origin, has_boot ? boot_id : BootId()};
+  }
 };
 
 // For the handlers of a step.
@@ -37,10 +44,12 @@ struct ReplicaContext {
   const PersistSeq& durable;
   const bool& is_removed;  // this node, from the cluster
   LateLogs& late;
+  BootId boot_id;
 
   NodeId self() const { return identity.node; }
   ReplicaView view() const {
-    return {identity, step.options, step.peers, groups, catalogue, step.clock, durable, late};
+    return {identity,   step.options, step.peers, groups, catalogue,
+            step.clock, durable,      late,       boot_id};
   }
 };
 

@@ -45,8 +45,9 @@ void EmitEraWrites(StepContext& step, const Raft& raft, const EraSlot& slot, Era
   const auto [group, era] = slot.key();
   for (const EraOut::Drop& drop : out.drops)
     step.out.Record(DropOriginPrefix{group, era, drop.origin, drop.upto, drop.skips});
-  for (const EraOut::Drop& adoption : out.adoptions)
-    step.out.Record(AdoptOrigin{group, era, adoption.origin, adoption.upto});
+  // Should the state store be lost, the node must not serve from a state without these logs.
+  if (!out.deletions.empty()) step.out.Record(ActInMode{group, raft.applied()});
+  for (const WriterId writer : out.deletions) step.out.Record(DeleteOrigin{group, era, writer});
   for (EraOut::Append& append : out.appends) {
     step.out.Record(
         AppendOrigin{group, era, append.origin, append.first, std::move(append.entries)});
@@ -144,17 +145,16 @@ void PassEraOutputToRaft(ReplicaContext& context, Raft& raft, EraSlot& slot, Era
   }
 }
 
-void CountEraDrops(StepContext& step, const EraSlot& slot, const EraOut& out) {
+void CountEraDrops(ReplicaContext& context, const EraOut& out) {
+  StepContext& step = context.step;
   for (std::uint64_t i = 0; i < out.refused_ahead; ++i) step.out.Drop(DropReason::kAheadOfTime);
   for (std::uint64_t i = 0; i < out.refused_space; ++i) step.out.Drop(DropReason::kNoSpace);
   for (std::uint64_t i = 0; i < out.malformed; ++i) step.out.Drop(DropReason::kMalformed);
-  for (const OriginId forked : out.forked) {
+  for (const WriterId forked : out.forked) {
     step.out.Drop(DropReason::kForked);
-    step.out.events.has_found_fork = true;
-    // The disk has lost durable data, and older releases cannot give the node a new origin.
-    if (forked == slot.era.logs().own() && step.version < kClusterVersion4 &&
-        !step.is_version_stale)
-      step.out.events.fatal = StopReason::kDataLoss;
+    // Further writes would only add to those that an operator has to recover.
+    if (forked.origin == context.view().writer().origin && !step.is_version_stale)
+      step.out.events.fatal = StopReason::kForked;
   }
 }
 
@@ -167,7 +167,7 @@ void EmitEraOutput(ReplicaContext& context, EraSlot& slot, EraOut& out) {
   EmitEraMessages(context.step, raft, slot, out);
   if (out.flush) context.groups.RequestFlush();
   PassEraOutputToRaft(context, raft, slot, out);
-  CountEraDrops(context.step, slot, out);
+  CountEraDrops(context, out);
 }
 
 }  // namespace quorate

@@ -22,12 +22,6 @@ struct EraSlot {
   std::vector<OriginId> writers = {};  // the voters' origins; 0: one is not known yet
   std::optional<Collect> planned =
       {};  // a garbage collection that waits for the state store's scan
-  struct IncomingSnapshot {
-    Generation generation;
-    std::ptrdiff_t adopted = 0;  // branches that its sender is known to have adopted before it
-    MonoTime held_since = kNever;
-  };
-  std::optional<IncomingSnapshot> incoming = {};
 
   EraKey key() const { return {group, era.era()}; }
 };

@@ -50,9 +50,14 @@ EraSlot* EraTable::Current(const GroupSet& groups, GroupId group) {
   return const_cast<EraSlot*>(std::as_const(*this).Current(groups, group));
 }
 
+bool EraTable::HasFork() const {
+  return std::ranges::any_of(slots_,
+                             [](const auto& one) { return !one.second.era.forks().empty(); });
+}
+
 EraSlot& EraTable::Add(const ReplicaView& view, EraKey key, const Configuration& configuration,
                        const std::vector<RecoveredOrigin>& found, bool based) {
-  const OriginId own = view.catalogue.OriginOf(view.self(), view.identity.incarnation);
+  const WriterId own = own_.value_or(WriterId());
   EraSlot slot{.group = key.first, .era = Era(view.self(), own, key.second, found, Stamp(), based)};
   SetEraVoters(slot, view.catalogue, configuration);
   slot.members = configuration.Members();
@@ -107,7 +112,9 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .relays_progress = step.version >= kClusterVersion6,
           .own = own_,
           .sends_tips = step.version >= kClusterVersion4,
-          .awaits_state = raft.needs_state() || raft.incoming().has_value()};
+          .awaits_state = raft.needs_state() || raft.incoming().has_value(),
+          .has_log_per_boot = step.version >= kClusterVersion7,
+          .leads = raft.leads()};
 }
 
 void EraTable::Touch(EraKey key) {
@@ -158,14 +165,17 @@ void EraTable::SetPeers(ReplicaContext& context, EraSlot& slot, const NodeSet& m
   });
 }
 
-// While the catalogue is replayed, it may name an origin that this node has retired since.
+// While the catalogue is replayed, it may name a writer that this node has left since.
 void EraTable::FollowOrigins(const ReplicaContext& context) {
   const Catalogue& catalogue = context.catalogue;
   const bool is_known = !context.groups.at(kSystemGroup).replays();
-  if (known_origins_ == catalogue.origins().size() && own_.has_value() == is_known) return;
+  if (known_origins_ == catalogue.origins().size() && known_version_ == catalogue.version() &&
+      own_.has_value() == is_known)
+    return;
+  known_version_ = catalogue.version();
   known_origins_ = catalogue.origins().size();
   own_.reset();
-  if (is_known) own_ = catalogue.OriginOf(context.self(), context.identity.incarnation);
+  if (is_known) own_ = context.view().writer();
   for (auto& [key, slot] : slots_) {
     slot.writers = WritersOf(catalogue, slot.voters);
     Touch(key);
@@ -216,9 +226,7 @@ void EraTable::OnMapFlushed(ReplicaContext& context) {
     // A snapshot that is being installed may hold less than the flushed state.
     const std::optional<Incoming>& incoming = context.groups.at(slot.group).incoming();
     if (incoming && incoming->phase > InstallPhase::kWaiting) continue;
-    Run(context, slot, [](Era& era, EraContext& in) {
-      era.trimmer().OnFlushed(in, era.core().logs, era.branches().forks());
-    });
+    Run(context, slot, [](Era& era, EraContext& in) { era.trimmer().OnFlushed(in, era.core()); });
   }
 }
 
@@ -249,7 +257,7 @@ void EraTable::OnMerged(ReplicaContext& context, const Merged& in) {
   if (slot == nullptr || context.groups.at(in.group).log().start().generation != in.generation)
     return context.step.out.Drop(DropReason::kStaleReply);
   Run(context, *slot,
-      [&](Era& era, EraContext& at) { era.OnMerged(at, in.origin, in.upto, in.rows); });
+      [&](Era& era, EraContext& at) { era.OnMerged(at, in.origin, in.upto, in.rows, in.redo); });
 }
 
 void EraTable::OnOriginRead(ReplicaContext& context, const OriginRead& in) {

@@ -23,6 +23,8 @@ class EraTable {
   EraSlot* Current(const GroupSet& groups, GroupId group);
   const EraSlot* Current(const GroupSet& groups, GroupId group) const;
   const std::map<EraKey, EraSlot>& slots() const { return slots_; }
+  // Whether a log of some era differs from that of a peer.
+  bool HasFork() const;
 
   // `based`: the state store is in this era. Requires: the table does not have it.
   EraSlot& Add(const ReplicaView& view, EraKey key, const Configuration& configuration,
@@ -50,7 +52,7 @@ class EraTable {
   // Adds the members of configurations that are not applied yet. Without them, a new or lagging node might know none
   // of the current members.
   void FollowLaterMembers(ReplicaContext& context, GroupId group);
-  // Passes on the origins that the catalogue has added. In each step.
+  // Passes on the origins that the catalogue has added, and this node's writer. In each step.
   void FollowOrigins(const ReplicaContext& context);
 
   void OnGossip(ReplicaContext& context, NodeId from, GroupId group, const EraGossip& gossip);
@@ -74,7 +76,8 @@ class EraTable {
   std::map<EraKey, EraSlot> slots_;
   std::vector<EraKey> touched_;
   std::size_t known_origins_ = 0;
-  std::optional<OriginId> own_;  // EraContext::own
+  ClusterVersion known_version_;
+  std::optional<WriterId> own_;  // EraContext::own
   MonoTime wakeup_ = kNever;     // no era's timer is due before
 };
 

@@ -39,7 +39,7 @@ std::uint64_t FairShare(std::vector<std::uint64_t> sizes, std::uint64_t total) {
 
 void LogBudget::Recover(const Recovered& recovered, GroupSet& groups, EraTable& eras) {
   for (const RecoveredSizes& log : recovered.sizes) {
-    if (log.origin == OriginId()) {
+    if (log.origin == WriterId()) {
       groups.at(log.group).SetLogSizes(LogSizes(log.bytes));
     } else if (EraSlot* slot = eras.Find({log.group, log.era})) {
       slot->era.core().logs.at(log.origin).SetSizes(LogSizes(log.bytes));

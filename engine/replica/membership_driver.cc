@@ -147,15 +147,6 @@ NodeSet VotersAfter(const Configuration& now, const ChangeConfiguration& change)
   return voters;
 }
 
-// Vectors do not show the writes of a forked branch before its node has republished them.
-bool HasBranchToHandOver(const ReplicaContext& context, const Era& era, NodeId node) {
-  const Catalogue& catalogue = context.catalogue;
-  if (catalogue.members().contains(node) || catalogue.IsLost(node)) return false;
-  return std::ranges::any_of(era.branches().forks().table(), [&](const auto& fork) {
-    return node == context.self() || fork.first.first == node;
-  });
-}
-
 // Whether `nodes` include a majority of `voters`.
 bool IncludeMajority(const NodeSet& nodes, const NodeSet& voters) {
   return IsQuorum(ConfigurationOf(voters), [&](NodeId voter) { return Contains(nodes, voter); });
@@ -289,10 +280,6 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
     if (!is_wanted(node) && IsPermanentlyLost(context, raft, node)) continue;
     Insert(asked, node);
     if (!is_wanted(node) || !now.IsVoter(node)) Insert(needed, node);
-    if (HasBranchToHandOver(context, era, node)) {
-      handovers_.erase(raft.group());
-      return false;
-    }
     // The writes that only a silent member has reported cannot be fetched.
     const bool is_skipped = !Contains(needed, node) && IsSilentOrStalled(context, raft, node);
     if (!is_skipped && HeldTogether(era.core(), {node}, now.epoch)) Insert(reported, node);

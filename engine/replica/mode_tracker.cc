@@ -11,9 +11,6 @@ namespace {
 
 constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
 
-// As `IncomingSnapshot::adopted`: lower than any count, so the snapshot is never installed.
-constexpr std::ptrdiff_t kOfAnotherBranch = -1;
-
 SwitchFence::Status SwitchStatusOf(const ModeState& mode) {
   switch (mode.phase) {
     case Phase::kSteady:
@@ -28,44 +25,6 @@ SwitchFence::Status SwitchStatusOf(const ModeState& mode) {
   UNREACHABLE("the phase of a switch");
 }
 
-// A snapshot does not name its branch, so its sender's tips stand in for that (ADR 20).
-SnapshotFit CheckBranch(const ReplicaContext& context, EraSlot& slot, const Incoming& incoming) {
-  if (incoming.from == context.self()) return SnapshotFit::kFits;  // the rebuild has checked it
-  const StepContext& step = context.step;
-  const auto is_own = [&](OriginId origin) {
-    const auto found = context.catalogue.origins().find(origin);
-    return found != context.catalogue.origins().end() && found->second.node == context.self();
-  };
-  const Era& era = slot.era;
-  const bool accepts =
-      era.branches().AcceptsStateOf(era.logs(), era.reports(), incoming.from,
-                                    {.expects_tips = step.version >= kClusterVersion4,
-                                     .is_own = is_own,
-                                     .is_voter = Contains(slot.voters, context.self())});
-  const std::ptrdiff_t adopted = era.reports().CountAdoptedBy(incoming.from);
-  if (!slot.incoming || slot.incoming->generation != incoming.generation)
-    slot.incoming = {.generation = incoming.generation, .adopted = accepts ? adopted : 0};
-  // Tips and forks are forgotten after a reconnect or a silence, but the snapshot stays the same.
-  const bool has_forked = std::ranges::any_of(era.branches().forks().table(), [&](const auto& one) {
-    return one.first.first == incoming.from;
-  });
-  if (adopted > slot.incoming->adopted || (has_forked && !accepts))
-    slot.incoming->adopted = kOfAnotherBranch;
-  MonoTime& held_since = slot.incoming->held_since;
-  const bool lacks_tips =
-      step.version >= kClusterVersion4 &&
-      !HasTipsUpTo(era.logs(), era.reports(), incoming.from, incoming.name.merged);
-  held_since = accepts && !lacks_tips ? kNever : std::min(held_since, step.now.mono);
-  // Older tips may precede a fork. The wait is limited, because a sender may be unable to report.
-  if (accepts && lacks_tips && step.now.mono - held_since < step.options.era.notice * 20)
-    return SnapshotFit::kNotYet;
-  if (accepts) return adopted > slot.incoming->adopted ? SnapshotFit::kTooOld : SnapshotFit::kFits;
-  // A sender whose era has ended sends no more tips.
-  const bool is_overdue = incoming.phase == InstallPhase::kWaiting &&
-                          step.now.mono - held_since >= step.options.era.notice * 32;
-  return is_overdue ? SnapshotFit::kTooOld : SnapshotFit::kNotYet;
-}
-
 }  // namespace
 
 // The disk can hold the current era, later ones and ended ones.
@@ -77,6 +36,7 @@ void ModeTracker::Recover(const ReplicaView& view, const RecoveredGroup& group) 
   const bool is_lost = raft.state_fault() == StateFault::kLost;
   if (group.mode.mode == Mode::kEventual && !is_lost) {
     Era& era = eras_.Add(view, {group.group, group.mode.era}, members, group.origins, true).era;
+    era.Recover(group.coverage, group.has_tombstones);
     era.NoteRows(group.rows, group.applied.index);
     era.OnSwitch(SwitchStatusOf(group.mode));
   }
@@ -183,7 +143,7 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
   if (raft->state_fault() != StateFault::kNone) return;  // a snapshot will replace this entry
   EraSlot* slot = eras_.Current(context.groups, waiting.group);
   // A replayed entry was applied here before, so the origin logs held what it needs. If they no longer do, they were
-  // deleted with their era, and the state store has since lost what it had merged from them.
+  // deleted after a seal or with their era, and the state store has since lost what it had merged from them.
   const auto wait_for = [&](const VersionVector& needs, const auto& act) {
     if (raft->replays() && !slot->era.logs().have().Covers(needs))
       return DiscardLostState(context, *raft);
@@ -199,14 +159,19 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
       });
     }
   }
-  if (slot != nullptr && waiting.kind == EntryKind::kStrip)
-    eras_.Run(context, *slot, [](Era& era, EraContext&) { era.collector().OnStrip(); });
+  if (slot != nullptr && waiting.kind == EntryKind::kStrip) {
+    eras_.Run(context, *slot, [&](Era& era, EraContext&) {
+      era.collector().OnStrip(DecodeStrip(waiting.payload.bytes()).value_or(Strip()));
+      era.core().removable.OnStrip();
+    });
+  }
   if (slot != nullptr && waiting.kind == EntryKind::kRelease) {
-    const std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
-    // It may have been applied without the entries of a branch that was given up.
-    const bool is_waived =
-        release && raft->replays() && !slot->era.logs().have().Covers(release->upto);
-    if (release && release->era == slot->era.era() && !is_alone() && !is_waived) {
+    std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
+    // The fork repair of older releases may have let it pass without some entries.
+    const bool is_waived = release && !release->covers && raft->replays() &&
+                           !slot->era.logs().have().Covers(release->upto);
+    if (release && release->era == slot->era.era() && !is_waived) {
+      if (is_alone()) release->upto.Meet(slot->era.logs().have());
       return wait_for(release->upto, [&](Era& era, EraContext& in) {
         era.OnEntryWaits(in, waiting.index, *release);
       });
@@ -234,8 +199,12 @@ void ModeTracker::DiscardLostState(ReplicaContext& context, Raft& raft) {
     return;
   }
   SOMETIMES(true, "state.loss_found_in_replay");
-  // To peers that lag, the era's empty logs would look like a disk that lost durable data.
-  EndEras(context, raft.group(), raft.mode().era + std::uint64_t{1}, EraRefusal::kNotReady);
+  if (eras_.Current(context.groups, raft.group())->era.logs().have().origins().empty()) {
+    // To peers that lag, the empty logs of an ended era would look like a disk that lost durable data.
+    EndEras(context, raft.group(), raft.mode().era + std::uint64_t{1}, EraRefusal::kNotReady);
+  } else {
+    OnStateDamaged(context, raft.group());
+  }
   raft.DiscardState(context.step, StateFault::kLost);
 }
 
@@ -259,6 +228,7 @@ void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
   eras_.ChangeMembers(context, *slot, now);
   eras_.Run(context, *slot, [&](Era& era, EraContext& in) {
     era.NoteRows(applied.rows, applied.upto.index);
+    era.OnCoverage(applied.coverage);
     era.collector().OnApplied(in, era.fence());
   });
 }
@@ -266,8 +236,10 @@ void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
 void ModeTracker::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
   EraSlot* slot = eras_.Current(context.groups, switched.group);
   if (slot == nullptr) return;
-  eras_.Run(context, *slot,
-            [&](Era& era, EraContext&) { era.NoteRows(switched.rows, switched.applied.index); });
+  eras_.Run(context, *slot, [&](Era& era, EraContext&) {
+    era.NoteRows(switched.rows, switched.applied.index);
+    if (switched.ok) era.OnCoverage(switched.coverage);
+  });
 }
 
 // A snapshot of an eventual era covers entries that peers may later fetch from this node. So the node joins the era, and
@@ -283,19 +255,20 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
     eras_.Start(context, *slot);
   }
-  const SnapshotFit branch = CheckBranch(context, *slot, incoming);
-  if (branch == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
-  if (branch == SnapshotFit::kNotYet) return;
+  // Its rows would hide entries that may be only here.
+  if (slot->era.forks().HasPeer(incoming.from)) return raft->RefuseWaitingState(context.step);
   const VersionVector& merged = incoming.name.merged;
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {
-    if (!absence::MayFetchForSnapshot(context.step, *raft))
+    if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era))
       return raft->RefuseWaitingState(context.step);
     if (slot->era.state().wanted() == merged) return;
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
   }
   if (incoming.phase != InstallPhase::kWaiting) return;
   if (fit == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
+  // A write that finds the snapshot's rows must be later than all of them, but the sealed logs never arrive.
+  if (merged.sealed()) slot->era.core().clock.Witness(merged.sealed()->ends.latest());
   if (raft->TakeWaitingState()) context.groups.RequestFlush();
 }
 

@@ -17,8 +17,15 @@ void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, Nod
   if (origin == OriginId() || system.ConfigurationAt(system.applied()).configuration.IsMember(peer))
     return;
   RemovalNotice notice;
-  for (const auto& [key, slot] : eras.slots())
-    notice.held.push_back({key.first, key.second, slot.era.logs().have().Of(origin)});
+  for (const auto& [key, slot] : eras.slots()) {
+    const VersionVector& have = slot.era.logs().have();
+    const std::size_t size_before = notice.held.size();
+    for (const OriginAt& at : have.origins()) {
+      if (at.origin.origin == origin)
+        notice.held.push_back({key.first, key.second, at.seq, at.origin.boot});
+    }
+    if (notice.held.size() == size_before) notice.held.push_back({key.first, key.second, {}});
+  }
   StepContext& step = context.step;
   step.out.Emit(Send{.to = peer,
                      .session = step.peers.SessionOf(peer),
@@ -27,17 +34,24 @@ void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, Nod
 }
 
 bool Removal::OnNotice(ReplicaContext& context, const EraTable& eras, const RemovalNotice& notice) {
-  std::map<EraKey, OriginSeq> held;
-  for (const RemovalNotice::Held& one : notice.held) held[{one.group, one.era}] = one.writes;
+  std::map<EraKey, std::map<BootId, OriginSeq>> held;
+  for (const RemovalNotice::Held& one : notice.held)
+    held[{one.group, one.era}][one.boot] = one.writes;
   unreplicated_.clear();
+  const OriginId origin = context.view().writer().origin;
   for (const auto& [key, slot] : eras.slots()) {
-    const auto own = slot.era.logs().all().find(slot.era.logs().own());
-    if (own == slot.era.logs().all().end()) continue;
-    // The member may be in a later era. Then every write that is still in this node's log may have been left out.
-    const auto known = held.find(key);
-    const OriginSeq replicated = known == held.end() ? own->second.dropped().seq : known->second;
-    const OriginSeq last = own->second.last().seq;
-    if (replicated < last) unreplicated_[key.first] += last.value() - replicated.value();
+    for (const auto& [writer, log] : slot.era.logs().all()) {
+      if (writer.origin != origin || slot.era.logs().IsSealed(writer)) continue;
+      // The member may be in a later era. Then every write that is still in this node's logs may have been left out.
+      OriginSeq replicated = log.dropped().seq;
+      if (const auto known = held.find(key); known != held.end()) {
+        if (writer.boot < known->second.begin()->first) continue;  // the member has sealed it
+        replicated =
+            known->second.contains(writer.boot) ? known->second.at(writer.boot) : OriginSeq();
+      }
+      const OriginSeq last = log.last().seq;
+      if (replicated < last) unreplicated_[key.first] += last.value() - replicated.value();
+    }
   }
   if (std::exchange(is_removed_, true)) return false;
   SOMETIMES(true, "members.told_of_removal");

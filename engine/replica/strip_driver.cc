@@ -1,6 +1,8 @@
 #include "engine/replica/strip_driver.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "engine/kv/expire.h"
 #include "engine/kv/own_query.h"
@@ -64,12 +66,19 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   return later;
 }
 
-bool StripDriver::OnAnswered(ReplicaContext& context, const Answered& answered) {
+bool StripDriver::OnAnswered(ReplicaContext& context, const EraTable& eras,
+                             const Answered& answered) {
   const auto found = groups_.find(answered.group);
   if (found == groups_.end() || found->second.query != answered.id) return false;
   Raft& raft = context.groups.at(answered.group);
-  const bool is_proposed =
-      raft.ProposeOwn(context.step, EntryKind::kStrip, answered.answers.front().reply);
+  Payload entry = answered.answers.front().reply;
+  std::optional<Strip> strip = DecodeStrip(entry.bytes());
+  if (strip && context.step.version >= kClusterVersion7) {
+    const EraSlot* const slot = eras.Current(context.groups, answered.group);
+    strip->may_delete = slot != nullptr && !HasUnnamedEntries(slot->era.core());
+    entry = Payload(Encode(*strip));
+  }
+  const bool is_proposed = raft.ProposeOwn(context.step, EntryKind::kStrip, std::move(entry));
   found->second.query = {};
   found->second.entry = is_proposed ? raft.log().last().index : Index();
   return true;

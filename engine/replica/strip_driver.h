@@ -17,7 +17,7 @@ class StripDriver {
   // Checks all groups if the timer is due, and otherwise those that the step has touched.
   void Drive(ReplicaContext& context, const EraTable& eras);
   // false: it answers another query.
-  bool OnAnswered(ReplicaContext& context, const Answered& answered);
+  bool OnAnswered(ReplicaContext& context, const EraTable& eras, const Answered& answered);
   // A merge may have brought an earlier expiry time.
   void Check(ReplicaContext& context, const EraTable& eras, GroupId group);
   void Forget(GroupId group) { groups_.erase(group); }

@@ -46,39 +46,35 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
   if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
     return Refusal::kNoSpace;
-  if (slot.era.logs().own() == OriginId()) return Refusal::kNoReplica;  // it has no origin yet
+  if (context.view().writer() == WriterId()) return Refusal::kNoReplica;  // it has no origin yet
   return std::nullopt;
 }
 
-// A node writes under a retired origin until it learns of its new one, and its last report may be older than those writes.
-bool HasEnded(const Catalogue& catalogue, const Era& era, OriginId retired, NodeId maker) {
-  if (era.branches().IsAdopted(retired) || era.reports().BranchAdoptedByPeer(retired)) return true;
-  return std::ranges::any_of(catalogue.origins(), [&](const auto& one) {
-    const auto& [later, origin] = one;
-    return later > retired && origin.node == maker &&
-           (later == era.logs().own() || era.reports().HasTip(maker, later));
-  });
-}
-
-// Removes from `seen` the writes that only a lost disk held, or that were republished by a new origin. While some member may still have them, the client waits.
+// Removes from `seen` the writes that only a lost disk held. While some member may still have them, the client waits.
 void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraContext& context,
                       VersionVector& seen) {
-  const auto is_lost = [&](const OriginAt& at) {
-    const auto origin = catalogue.origins().find(at.origin);
-    if (origin == catalogue.origins().end() || era.logs().have().Holds(at)) return false;
-    const NodeId node = origin->second.node;
-    if (!Contains(context.members, node))
-      return catalogue.IsRetired(at.origin) || catalogue.IsLost(node);
-    return catalogue.IsRetired(at.origin) &&
-           (!Contains(context.voters, node) || HasEnded(catalogue, era, at.origin, node));
+  const VersionVector& have = era.logs().have();
+  if (have.Covers(seen) || seen.seal() > have.seal() || !era.reports().AreAllUp()) return;
+  const WriterList writers = CurrentWriters(context, era.core());
+  const auto has_ended = [&](WriterId writer) {
+    const auto origin = catalogue.origins().find(writer.origin);
+    if (origin == catalogue.origins().end()) return false;
+    if (catalogue.IsRetired(writer.origin)) return true;
+    if (!Contains(context.members, origin->second.node))
+      return catalogue.IsLost(origin->second.node);
+    return std::ranges::any_of(writers, [&](WriterId current) {
+      return current.origin == writer.origin && current > writer;
+    });
   };
-  const auto& origins = seen.origins();
-  if (std::none_of(origins.begin(), origins.end(), is_lost) ||
-      !AreFormerLogsFinal(context, era.core()))
-    return;
-  VersionVector remaining;
-  for (const OriginAt& at : origins)
-    remaining.Raise(at.origin, is_lost(at) ? era.logs().have().Of(at.origin) : at.seq);
+  // A report from before its sender knew of a later boot may lack entries that the former boot has sent since.
+  const Digest known = era.reports().DigestOfWriters(era.logs().own());
+  const auto is_stale = [&](const PeerReport& peer) { return peer.last.writers != known; };
+  if (context.has_log_per_boot && std::ranges::any_of(era.reports().peers(), is_stale)) return;
+  if (!AreClosedLogsFinal(context, era.core(), writers)) return;
+  VersionVector remaining(seen.seal() == Index() ? nullptr : have.sealed());
+  for (const OriginAt& at : seen.origins())
+    remaining.Raise(at.origin,
+                    has_ended(at.origin) ? std::min(at.seq, have.Of(at.origin)) : at.seq);
   seen = std::move(remaining);
 }
 
@@ -105,6 +101,7 @@ void AdmitEventual(ReplicaContext& context, EraTable& eras, UnreplicatedLimit& u
   // The state that an era begins with contains all writes of earlier eras.
   if (token.era < slot->era.era()) token.seen = {};
   eras.Run(context, *slot, [&](Era& era, EraContext& in) {
+    OmitSealed(era.logs().have(), token.seen);
     ForgetLostWrites(context.catalogue, era, in, token.seen);
     if (request.kind == RequestKind::kWrite) {
       return era.OnWrite(in, {.request = request.id,

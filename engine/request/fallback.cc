@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -24,8 +25,14 @@ bool IsLateStateStale(const Raft& raft) {
 }
 
 LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
-  return {raft.group(), raft.mode().era,
-          view.catalogue.OriginOf(view.self(), view.identity.incarnation)};
+  return {raft.group(), raft.mode().era, view.writer()};
+}
+
+// The logs of this era that the boots of this node have written, oldest first.
+auto OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
+  const OriginId origin = current.origin.origin;
+  return std::ranges::subrange(late.logs().lower_bound({current.group, current.era, origin}),
+                               late.logs().upper_bound(current));
 }
 
 // An eventual era only lists them, and must serve without a quorum. During a replay, their era may be yet to come.
@@ -45,14 +52,18 @@ bool LacksLateWrites(const Raft& raft, const Catalogue& catalogue, const Token& 
   // A replica that is behind the token may not know yet that fallback is allowed.
   const bool is_behind = token.seen.Of(kLogOrigin).value() > raft.applied().value();
   if (!is_behind && !IsLateStateStale(raft) && !raft.late().IsOpen(token.era)) return false;
-  const LateEra* const era = raft.late().Find(token.era);
+  const LogEnds* const cursors = raft.late().table.Find(token.era);
   return std::ranges::any_of(token.seen.origins(), [&](const OriginAt& at) {
-    if (at.origin == kLogOrigin || (era != nullptr && era->CursorOf(at.origin).seq >= at.seq))
+    if (at.origin == kLogOrigin || raft.late().CursorOf(token.era, at.origin).seq >= at.seq)
+      return false;
+    // A node drains its fallback logs in order, so an old copy of its disk has lost the entry.
+    if (ModeOfEra(mode, token.era) == Mode::kStrong && cursors != nullptr &&
+        cursors->HasSuccessorOf(at.origin))
       return false;
     // A fallback write has one copy, and the current era may never close.
-    const auto origin = catalogue.origins().find(at.origin);
+    const auto origin = catalogue.origins().find(at.origin.origin);
     return token.era < mode.era || origin == catalogue.origins().end() ||
-           !(catalogue.IsRetired(at.origin) || catalogue.IsLost(origin->second.node));
+           !(catalogue.IsRetired(at.origin.origin) || catalogue.IsLost(origin->second.node));
   });
 }
 
@@ -63,19 +74,23 @@ FallbackObstacle Fallback::WhyNotServed(const ReplicaView& view, const Raft& raf
   if (raft.mode().mode != Mode::kStrong) return FallbackObstacle::kNotStrong;
   if (!raft.late().fallback.is_allowed) return FallbackObstacle::kNotAllowed;
   const LateLogId id = FallbackLogOf(view, raft);
-  if (!Contains(raft.configuration().incoming, view.self()) || id.origin == OriginId() ||
+  if (!Contains(raft.configuration().incoming, view.self()) || id.origin == WriterId() ||
       !raft.late().AllowsFallbackOn(view.self()))
     return FallbackObstacle::kNotVoter;
   if (raft.late().IsFull(view.options.kv)) return FallbackObstacle::kListFull;
   const auto group = groups_.find(raft.group());
   const LateBacklog backlog = view.late.Pending(raft.group());
-  const LateLog* const own = view.late.Find(id);
   if (group == groups_.end() || group->second.log != id || !backlog.is_checked ||
-      view.groups.at(kSystemGroup).replays() ||
-      (own != nullptr && group->second.overlay.last() < own->log.last().seq))
+      view.groups.at(kSystemGroup).replays())
     return FallbackObstacle::kLoading;
-  return backlog.entries > (own == nullptr ? 0 : own->pending()) ? FallbackObstacle::kEarlierWrites
-                                                                 : FallbackObstacle::kNone;
+  std::uint64_t own_entries = 0;
+  for (const auto& [log_id, own] : OwnFallbackLogs(view.late, id)) {
+    if (own.pending() > 0 &&
+        group->second.overlay.last() < OriginAt{log_id.origin, own.log.last().seq})
+      return FallbackObstacle::kLoading;
+    own_entries += own.pending();
+  }
+  return backlog.entries > own_entries ? FallbackObstacle::kEarlierWrites : FallbackObstacle::kNone;
 }
 
 FallbackObstacle Fallback::ObstacleOf(const ReplicaView& view, const Raft& raft,
@@ -171,34 +186,44 @@ bool Fallback::ShouldBeActive(const ReplicaContext& context, const Raft& raft,
 
 void Fallback::FollowLog(ReplicaContext& context, const Raft& raft, Group& group) {
   const LateLogId id = FallbackLogOf(context.view(), raft);
-  const LateLog* const own = context.late.Find(id);
   if (id != group.log) {
     group.log = id;
     group.overlay = {};
     group.reader = {};
   }
-  if (own == nullptr) return;
-  group.overlay.DropTo(own->decided.seq);
-  if (own->is_checked && !raft.replays() && group.overlay.last() < own->log.durable() &&
-      !group.reader.is_reading())
-    group.reader.Read(context.step, id, own->log, group.overlay.last());
+  FallbackOverlay& overlay = group.overlay;
+  const auto logs = OwnFallbackLogs(context.late, id);
+  const auto pending =
+      std::ranges::find_if(logs, [](const auto& one) { return one.second.pending() > 0; });
+  if (pending == logs.end()) return overlay.DropTo(overlay.last());
+  overlay.DropTo({pending->first.origin, pending->second.decided.seq});
+  for (const auto& [log_id, own] : std::ranges::subrange(pending, logs.end())) {
+    if (own.pending() == 0 || overlay.last() >= OriginAt{log_id.origin, own.log.durable()})
+      continue;
+    const OriginSeq after =
+        overlay.last().origin == log_id.origin ? overlay.last().seq : own.decided.seq;
+    if (own.is_checked && !raft.replays() && after < own.log.durable() &&
+        !group.reader.is_reading())
+      group.reader.Read(context.step, log_id, own.log, after);
+    return;
+  }
 }
 
 bool Fallback::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
   const auto found = groups_.find(read.group);
   if (found == groups_.end() || !found->second.reader.Awaits(read)) return false;
   Group& group = found->second;
-  const LateLog* const own = context.late.Find(group.log);
+  const LateLog* const own = context.late.Find({read.group, read.era, read.origin});
   if (own == nullptr) {
     group.reader = {};
   } else if (const auto page = group.reader.OnRead(context.step, own->log, read)) {
     SOMETIMES(true, "fallback.overlay_rebuilt");
-    OriginSeq seq(page->end.seq.value() - page->entries.size());
+    OriginAt at{read.origin, OriginSeq(page->end.seq.value() - page->entries.size())};
     for (const OriginEntry& entry : page->entries) {
-      seq = Next(seq);
-      if (seq > group.overlay.last()) group.overlay.Add(seq, entry.payload);
+      at.seq = Next(at.seq);
+      if (at > group.overlay.last()) group.overlay.Add(at, entry.payload);
     }
-    group.overlay.SkipTo(page->end.seq);
+    group.overlay.SkipTo({read.origin, page->end.seq});
   }
   Update(context, read.group);
   return true;
@@ -233,7 +258,11 @@ Reply Fallback::Serve(ReplicaContext& context, const ClientRequest& request, con
     const std::optional<FallbackOverlay::Evaluated> write =
         group.overlay.Write(batch, stored, time, FallbackBase(group.log.era, applied));
     if (!write) return refuse(Refusal::kTooBig);
-    if (bytes() + write->bytes > step.options.max_fallback_bytes)
+    const bool has_too_many_logs =
+        context.late.Find(group.log) == nullptr &&
+        std::cmp_greater_equal(std::ranges::distance(OwnFallbackLogs(context.late, group.log)),
+                               step.options.era.max_own_logs);
+    if (has_too_many_logs || bytes() + write->bytes > step.options.max_fallback_bytes)
       return refuse(Refusal::kFallbackFull);
     Append(context, group, write->writes);
     outcome.result = write->reply;
@@ -243,7 +272,9 @@ Reply Fallback::Serve(ReplicaContext& context, const ClientRequest& request, con
   }
   Token token{group.log.era, {}};
   token.seen.Raise(kLogOrigin, OriginSeq(applied.value()));
-  if (group.overlay.keys() > 0) token.seen.Raise(group.log.origin, group.overlay.last());
+  // The logs of earlier boots are decided first, so the last entry stands for them too.
+  if (group.overlay.keys() > 0)
+    token.seen.Raise(group.overlay.last().origin, group.overlay.last().seq);
   outcome.token = Payload(Encode(token));
   outcome.by_fallback = true;
   return {request.id, group.last_write, std::move(outcome)};
@@ -258,8 +289,8 @@ bool Fallback::Shows(const ReplicaContext& context, const Group& group, const Pa
     return false;
   Token stored{wanted.era, {}};
   for (const OriginAt& at : wanted.seen.origins()) {
-    if (wanted.era != group.log.era || at.origin != group.log.origin ||
-        at.seq > group.overlay.last())
+    if (wanted.era != group.log.era || at.origin.origin != group.log.origin.origin ||
+        at > group.overlay.last())
       stored.seen.Raise(at.origin, at.seq);
   }
   return !LacksLateWrites(raft, context.catalogue, stored);
@@ -268,10 +299,11 @@ bool Fallback::Shows(const ReplicaContext& context, const Group& group, const Pa
 void Fallback::Append(ReplicaContext& context, Group& group, const Payload& writes) {
   SOMETIMES(true, "fallback.written");
   Stamp stamp = FirstStampOf(context.step.clock.DateAt(context.step.now));
-  const LateLog* const own = context.late.Find(group.log);
-  stamp = std::max(stamp, Next(own == nullptr ? Stamp() : own->log.last().stamp));
+  for (const auto& [id, own] : OwnFallbackLogs(context.late, group.log))
+    stamp = std::max(stamp, Next(own.log.last().stamp));
+  stamp = std::max(stamp, Stamp(1));
   group.last_write = context.late.Append(context, group.log, {{stamp, writes}});
-  group.overlay.Add(context.late.Find(group.log)->log.last().seq, writes);
+  group.overlay.Add({group.log.origin, context.late.Find(group.log)->log.last().seq}, writes);
   context.groups.Touch(group.log.group);
 }
 

@@ -2,7 +2,7 @@
 //
 // Model: fallback begins on an operator's request, by the policy's timer, or when a partitioned node still has undecided
 //   fallback writes, as after a restart. It ends when the node has a leader. Meanwhile the service sends it the requests that suit
-//   it (service/fallback_gate.h). Writes go to the node's origin log of the era, which drains as late writes.
+//   it (service/fallback_gate.h). Writes go to the boot's origin log of the era, which drains as late writes.
 // Invariants: a request that was meant for the Raft log never comes here, so a write in doubt is not applied twice. A reply waits
 //   for the sync of every write that it could show. An entry leaves the overlay only when this node has applied its verdict.
 // Limits: all overlays together hold at most `Options::max_fallback_bytes`.
@@ -43,7 +43,7 @@ class Fallback {
     bool is_manual = false;
     MonoTime leaderless_since = kNever;
     Index recorded;  // a restart replays the Raft log at least this far
-    LateLogId log;   // that the overlay indexes
+    LateLogId log;   // that this boot appends to
     FallbackOverlay overlay;
     LateReader reader;
     PersistSeq last_write;

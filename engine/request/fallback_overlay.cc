@@ -88,7 +88,7 @@ Payload DeletedKeysQuery(const TxnBatch& batch) {
   return Payload(std::move(query).Finish());
 }
 
-void FallbackOverlay::Add(OriginSeq seq, const Payload& writes) {
+void FallbackOverlay::Add(OriginAt seq, const Payload& writes) {
   REQUIRE(last_ < seq);
   last_ = seq;
   entries_.emplace_back(seq, writes);
@@ -100,7 +100,7 @@ void FallbackOverlay::Add(OriginSeq seq, const Payload& writes) {
   }
 }
 
-void FallbackOverlay::DropTo(OriginSeq seq) {
+void FallbackOverlay::DropTo(OriginAt seq) {
   for (; !entries_.empty() && entries_.front().first <= seq; entries_.pop_front()) {
     const EventualWrites writes = FallbackWritesIn(entries_.front().second);
     bytes_ -= OverlayBytesOf(entries_.front().second, writes.size());

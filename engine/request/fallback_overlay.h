@@ -1,6 +1,6 @@
 // engine/request/fallback_overlay.h — a node's undecided fallback writes by key, and the transactions that run over them.
 //
-// Model: it indexes the undecided entries of one origin log, up to `last`. A request first queries the state machine, and is then
+// Model: it indexes the undecided entries of this node's logs, oldest boot first, up to `last`. A request first queries the state machine, and is then
 //   completed here, with the overlay's rows in place of the stored ones.
 // Invariants: a key keeps its base for as long as it is in the overlay, because the overlay hides what is applied under it.
 // Versions: a row shows its base as its version. No stored row has such a version, so no condition on it can hold.
@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "engine/eventual/entry.h"
+#include "engine/eventual/vector.h"
 #include "engine/kv/txn.h"
 
 namespace quorate {
@@ -40,10 +41,10 @@ class FallbackOverlay {
   };
 
   // Requires: last < seq.
-  void Add(OriginSeq seq, const Payload& writes);
+  void Add(OriginAt seq, const Payload& writes);
   // The entries up to `seq` are unreadable.
-  void SkipTo(OriginSeq seq) { last_ = std::max(last_, seq); }
-  void DropTo(OriginSeq seq);
+  void SkipTo(OriginAt seq) { last_ = std::max(last_, seq); }
+  void DropTo(OriginAt seq);
 
   // `stored`: the state machine's reply to the batch.
   Payload Read(const TxnBatch& batch, const Payload& stored, FallbackTime time,
@@ -52,14 +53,14 @@ class FallbackOverlay {
   std::optional<Evaluated> Write(const TxnBatch& batch, const Payload& stored, FallbackTime time,
                                  const Version& base) const;
 
-  OriginSeq last() const { return last_; }
+  OriginAt last() const { return last_; }
   std::size_t keys() const { return rows_.size(); }
   std::size_t bytes() const { return bytes_; }
 
  private:
   // Its key and value point into the payload of entry `seq`.
   struct Row {
-    OriginSeq seq;
+    OriginAt seq;
     Version base;
     std::optional<std::string_view> value;
     std::uint64_t expiry_ms = 0;
@@ -68,9 +69,9 @@ class FallbackOverlay {
   // Corrects the state machine's result.
   void Show(const GetOp& get, FallbackTime time, OpResult& result) const;
 
-  std::deque<std::pair<OriginSeq, Payload>> entries_;
+  std::deque<std::pair<OriginAt, Payload>> entries_;
   std::map<std::string_view, Row> rows_;
-  OriginSeq last_;
+  OriginAt last_;
   std::size_t bytes_ = 0;
 };
 

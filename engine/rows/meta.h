@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
-#include "engine/eventual/vector.h"
+#include "engine/eventual/coverage.h"
 #include "engine/late/state.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/types.h"
@@ -45,14 +45,26 @@ struct KvMeta {
   std::optional<history::State> history = {};
   EraCleanup cleanup = {};
   LateState late = {};
+  Coverage coverage = {};
+  std::uint64_t ends_digest =
+      0;  // of the row with the tables of ends (meta_rows.h); 0: there is none
   friend bool operator==(const KvMeta&, const KvMeta&) = default;
+
+  // Forgets what concerns only the era that ends.
+  void ClearEra() {
+    merged = {};
+    cleanup = {};
+    coverage = {};
+  }
+  bool has_coverage() const { return ends_digest != 0 || !coverage.empty(); }
 };
 
 inline constexpr std::uint8_t kMetaFormat = 5;
 inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
 inline constexpr std::uint8_t kMetaFormatWithSpans = 7;
-inline constexpr std::uint8_t kMetaHasCleanup = 16;  // added to any of them
-inline constexpr std::uint8_t kMetaHasLate = 32;     // likewise
+inline constexpr std::uint8_t kMetaHasCleanup = 16;   // added to any of them
+inline constexpr std::uint8_t kMetaHasLate = 32;      // likewise
+inline constexpr std::uint8_t kMetaHasCoverage = 64;  // likewise
 
 inline std::uint8_t MetaFormatOf(const KvMeta& meta) {
   if (!meta.history) return kMetaFormat;
@@ -63,9 +75,9 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   std::string out;
   out.reserve(meta.history ? 224 : 98);
   Encoder encoder(out);
-  encoder.U8(static_cast<std::uint8_t>(MetaFormatOf(meta) |
-                                       (meta.cleanup.empty() ? 0 : kMetaHasCleanup) |
-                                       (meta.late.empty() ? 0 : kMetaHasLate)));
+  encoder.U8(static_cast<std::uint8_t>(
+      MetaFormatOf(meta) | (meta.cleanup.empty() ? 0 : kMetaHasCleanup) |
+      (meta.late.empty() ? 0 : kMetaHasLate) | (meta.has_coverage() ? kMetaHasCoverage : 0)));
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -84,13 +96,18 @@ inline std::string EncodeMeta(const KvMeta& meta) {
     encoder.Bytes(meta.cleanup.stripped);
   }
   if (!meta.late.empty()) Encode(meta.late, encoder);
+  if (meta.has_coverage()) {
+    Encode(meta.coverage, encoder);
+    encoder.U64(meta.ends_digest);
+  }
   return out;
 }
 
 inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   Decoder decoder(bytes);
   const std::uint8_t first = decoder.U8();
-  const auto format = static_cast<std::uint8_t>(first & ~(kMetaHasCleanup | kMetaHasLate));
+  const auto format =
+      static_cast<std::uint8_t>(first & ~(kMetaHasCleanup | kMetaHasLate | kMetaHasCoverage));
   meta.applied.index = Index(decoder.U64());
   meta.applied.term = Term(decoder.U64());
   meta.revision = Revision(decoder.U64());
@@ -115,6 +132,13 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   if ((first & kMetaHasLate) != 0) {
     meta.late = DecodeLateState(decoder);
     if (meta.late.empty()) decoder.Fail();
+  }
+  meta.coverage = {};
+  meta.ends_digest = 0;
+  if ((first & kMetaHasCoverage) != 0) {
+    meta.coverage = DecodeCoverage(decoder);
+    meta.ends_digest = decoder.U64();
+    if (!meta.has_coverage()) decoder.Fail();
   }
   return decoder.done() && format == MetaFormatOf(meta);
 }

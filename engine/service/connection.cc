@@ -458,7 +458,8 @@ void Connection::FinishRead(const Slot& slot, const Result& result) {
   watches_.Complete(std::get<TxnResult>(result.body));
 }
 
-void Connection::Finish(const Catalogue& catalogue, std::uint64_t number, Result&& result) {
+void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& result) {
+  const Catalogue& catalogue = replica.catalogue();
   Slot& slot = SlotOf(number);
   REQUIRE(!slot.result);
   // This node may have learned of the restore only while the read waited for the replica.
@@ -475,7 +476,7 @@ void Connection::Finish(const Catalogue& catalogue, std::uint64_t number, Result
         std::max(slot.result_bytes / slot.values_returned, typical_value_bytes_.value_or(0) / 2);
   if (!result.outcome.token.empty()) {
     Payload& token = tokens_[slot.scope.group];
-    token = MergeTokens(token, result.outcome.token);
+    token = MergeTokens(token, result.outcome.token, &replica, slot.scope.group);
   }
   if ((number < sequence_end_ || slot.footprint.writes) && UsesKeys(slot.request) &&
       result.is_done() && result.outcome.token.empty()) {

@@ -72,7 +72,7 @@ class Connection final : public ConnectionView {
   void Start(const Context& context, SharedParts& parts);
   // After `Start`: its next request waits for a claim, a restore or a drain until then, or until the namespace changes.
   MonoTime claimed_until() const { return claimed_until_; }
-  void Finish(const Catalogue& catalogue, std::uint64_t number, Result&& result);
+  void Finish(const Replica& replica, std::uint64_t number, Result&& result);
   void DeferRead();
   void Rewind(std::uint64_t number, ResultSink::Restart restart);
   // If the request is a read of a history: it leaves its batch and finishes later. Returns its namespace.

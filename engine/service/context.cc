@@ -64,7 +64,7 @@ bool IsModeDurable(const Replica& replica, GroupId group) {
 }
 
 // Outcomes overtake each other: that of a write which waited for other members knows nothing of later ones.
-Payload MergeTokens(const Payload& a, const Payload& b) {
+Payload MergeTokens(const Payload& a, const Payload& b, const Replica* replica, GroupId group) {
   if (b.empty() || a == b) return a;
   Token first;
   Token second;
@@ -74,6 +74,8 @@ Payload MergeTokens(const Payload& a, const Payload& b) {
   if (second.era > first.era || second.seen.Covers(first.seen)) return b;
   SOMETIMES(true, "service.tokens_joined");
   second.seen.Join(first.seen);
+  const Era* const era = replica == nullptr ? nullptr : replica->era(group);
+  if (era != nullptr && era->era() == second.era) OmitSealed(era->logs().have(), second.seen);
   return Payload(Encode(second));
 }
 

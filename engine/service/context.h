@@ -110,7 +110,9 @@ TxnClock ClockOf(const Replica& replica, Now now);
 // Whether the group's mode may be reported without the engine: a restart cannot take it back.
 bool IsModeDurable(const Replica& replica, GroupId group);
 // The token that covers both.
-Payload MergeTokens(const Payload& a, const Payload& b);
+// With a replica, the result omits the writers that are sealed in that namespace.
+Payload MergeTokens(const Payload& a, const Payload& b, const Replica* replica = nullptr,
+                    GroupId group = {});
 
 ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payload);
 // The command or query that is a batch of this transaction alone.

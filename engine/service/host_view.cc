@@ -174,7 +174,8 @@ class HostView final : public NodeView {
   bool Includes(GroupId group, const Token& token) const override {
     const StateMachine& machine = MachineOf(group);
     if (machine.mode().era != token.era) return machine.mode().era > token.era;
-    return machine.mode().mode == Mode::kStrong || machine.merged().Covers(token.seen);
+    return machine.mode().mode == Mode::kStrong ||
+           (machine.merged().Covers(token.seen) && machine.meta().coverage.redo.empty());
   }
   absl::StatusOr<MapPage> Scan(GroupId group, Table table, std::string_view from,
                                MapLimit limit) const override {

@@ -240,7 +240,7 @@ bool ProcedureQueue::IsPastBarrier() const {
   if (barrier_.outcome.token.empty()) return !view.is_eventual();
   Token token;
   return view.is_eventual() && Decode(barrier_.outcome.token.bytes(), token) &&
-         token.era == meta.mode.era && meta.merged.Covers(token.seen);
+         token.era == meta.mode.era && meta.merged.Covers(token.seen) && meta.coverage.redo.empty();
 }
 
 bool ProcedureQueue::KeepsClaim(const Context& context) const {

@@ -225,7 +225,7 @@ void Service::Finish(Ticket ticket, Result&& result) {
       return MarkStartable(ticket.connection, *tracked);
     }
   }
-  tracked->connection.Finish(host_->replica().catalogue(), ticket.number, std::move(result));
+  tracked->connection.Finish(host_->replica(), ticket.number, std::move(result));
   MarkStartable(ticket.connection, *tracked);
   if (!std::exchange(tracked->is_ready, true)) ready_.push_back(ticket.connection);
 }

@@ -59,6 +59,7 @@ enum class EraTag : std::uint8_t {
   kHaveWithTips = 6,
   kHaveWithProgress = 9,
   kEnded = 10,
+  kHaveWithWriter = 11,  // `writer` and `writers`, and then a report with its own tag
 };
 
 class WireEncoder : public Encoder {
@@ -156,6 +157,8 @@ void Put(WireEncoder& out, std::uint64_t number) { out.Varint(number); }
 void Get(Decoder& in, std::uint64_t& number) { number = in.Varint(); }
 void Put(WireEncoder& out, Digest digest) { out.U64(digest.value); }
 void Get(Decoder& in, Digest& digest) { digest.value = in.U64(); }
+void Put(WireEncoder& out, WriterId writer) { Encode(writer, out); }
+void Get(Decoder& in, WriterId& writer) { writer = DecodeWriter(in); }
 void Put(WireEncoder& out, const VersionVector& vector) { Encode(vector, out); }
 void Get(Decoder& in, VersionVector& vector) { vector = DecodeVector(in); }
 
@@ -237,15 +240,21 @@ QUORATE_WIRE_FIELDS(ForwardedOutcome, m.id, m.verdict, m.index, m.result)
 QUORATE_WIRE_FIELDS(OriginPlace, m.seq, m.stamp, m.chain)
 QUORATE_WIRE_FIELDS(OriginEntry, m.stamp, m.payload)
 
+constexpr std::uint32_t kHeldHasBoot = 1U << 31;  // added to the era
 void Put(WireEncoder& out, const RemovalNotice::Held& held) {
   Put(out, held.group);
-  out.U32(held.era);
+  out.U32(held.era | (held.boot == BootId() ? 0 : kHeldHasBoot));
   Put(out, held.writes);
+  if (held.boot != BootId()) Put(out, held.boot);
 }
 void Get(Decoder& in, RemovalNotice::Held& held) {
   Get(in, held.group);
-  held.era = in.U32();
+  const std::uint32_t era = in.U32();
+  held.era = era & ~kHeldHasBoot;
   Get(in, held.writes);
+  if (era == held.era) return;
+  Get(in, held.boot);
+  if (held.boot == BootId()) in.Fail();
 }
 
 template <class List>
@@ -510,18 +519,23 @@ void Put(WireEncoder& out, const EraGossip& m) {
   };
   std::visit(Match{
                  [&](const EraEntries& e) { tagged(EraTag::kEntries, e); },
-                 [&](const EraHave& h) { tagged(TagOf(h), h); },
+                 [&](const EraHave& h) {
+                   if (h.writer != WriterId()) {
+                     tagged(EraTag::kHaveWithWriter, h.writer);
+                     Put(out, h.writers);
+                   }
+                   tagged(TagOf(h), h);
+                 },
                  [&](const EraPull& p) { tagged(EraTag::kPull, p); },
                  [&](const EraAsk& a) { tagged(EraTag::kAsk, a); },
                  [&](const EraEnded&) { Put(out, EraTag::kEnded); },
              },
              m.message);
 }
-void Get(Decoder& in, EraGossip& m) {
-  const std::uint64_t era = in.Varint();
-  if (era > std::numeric_limits<std::uint32_t>::max()) return in.Fail();
-  m.era = static_cast<std::uint32_t>(era);
-  switch (static_cast<EraTag>(in.U8())) {
+void GetEraMessage(Decoder& in, EraTag tag, EraGossip& m) {
+  switch (tag) {
+    case EraTag::kHaveWithWriter:
+      break;
     case EraTag::kEntries:
       return Get(in, m.message.emplace<EraEntries>());
     case EraTag::kHave:
@@ -546,6 +560,20 @@ void Get(Decoder& in, EraGossip& m) {
       return;
   }
   in.Fail();
+}
+void Get(Decoder& in, EraGossip& m) {
+  const std::uint64_t era = in.Varint();
+  if (era > std::numeric_limits<std::uint32_t>::max()) return in.Fail();
+  m.era = static_cast<std::uint32_t>(era);
+  const auto tag = static_cast<EraTag>(in.U8());
+  if (tag != EraTag::kHaveWithWriter) return GetEraMessage(in, tag, m);
+  const WriterId writer = DecodeWriter(in);
+  const Digest writers{in.U64()};
+  GetEraMessage(in, static_cast<EraTag>(in.U8()), m);
+  auto* const report = std::get_if<EraHave>(&m.message);
+  if (report == nullptr || writer == WriterId()) return in.Fail();
+  report->writer = writer;
+  report->writers = writers;
 }
 
 void Put(WireEncoder& out, WallTime wall) { out.U64(static_cast<std::uint64_t>(wall.ns)); }

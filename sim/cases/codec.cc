@@ -3,6 +3,7 @@
 #include <concepts>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -179,8 +180,15 @@ class Writer {
       EncodeLogStart(x, out_);
     } else if constexpr (std::same_as<T, Digest>) {
       out_.U64(x.value);
-    } else if constexpr (std::same_as<T, VersionVector> || std::same_as<T, LateState>) {
+    } else if constexpr (std::same_as<T, WriterId> || std::same_as<T, LateState>) {
       Encode(x, out_);
+    } else if constexpr (std::same_as<T, CursorTable>) {
+      x.Encode(out_);
+    } else if constexpr (std::same_as<T, VersionVector>) {
+      Encode(x, out_);
+      if (x.seal() == Index()) return;
+      Put(x.sealed() ? x.sealed()->index : Index());
+      if (x.sealed()) x.sealed()->ends.Encode(out_);
     } else if constexpr (std::same_as<T, PeerMessage>) {
       std::string message;
       EncodePeerMessage(x, message);
@@ -271,6 +279,14 @@ class Reader {
       x.value = in_.U64();
     } else if constexpr (std::same_as<T, VersionVector>) {
       x = DecodeVector(in_);
+      const Index table(x.seal() == Index() ? 0 : in_.Varint());
+      if (table != Index())
+        x.Resolve(VersionVector(
+            std::make_shared<const SealedLogs>(SealedLogs{table, LogEnds::Decode(in_)})));
+    } else if constexpr (std::same_as<T, WriterId>) {
+      x = DecodeWriter(in_);
+    } else if constexpr (std::same_as<T, CursorTable>) {
+      x = CursorTable::Decode(in_);
     } else if constexpr (std::same_as<T, LateState>) {
       x = DecodeLateState(in_);
     } else if constexpr (std::same_as<T, PeerMessage>) {

@@ -137,7 +137,7 @@ std::string Text(const Input& input) {
                                 in.entries.size(), " were read", Failed(in.ok));
           },
           [](const OriginRead& in) {
-            return absl::StrCat(quorate::Show(in.group), " entries of origin ", in.origin.value(),
+            return absl::StrCat(quorate::Show(in.group), " entries of origin ", Render(in.origin),
                                 " from ", in.before.seq.value() + 1, "+", in.entries.size(),
                                 " were read", Failed(in.ok));
           },
@@ -155,7 +155,7 @@ std::string Text(const Input& input) {
                                 in.upto.value(), Failed(in.ok));
           },
           [](const Merged& in) {
-            return absl::StrCat(quorate::Show(in.group), " merged origin ", in.origin.value(),
+            return absl::StrCat(quorate::Show(in.group), " merged origin ", Render(in.origin),
                                 " up to ", in.upto.value(), Failed(in.ok));
           },
           [](const Applied& in) {

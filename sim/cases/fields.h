@@ -65,7 +65,14 @@ QUORATE_FIELDS(OriginRead, id, group, era, origin, before, entries, ok)
 QUORATE_FIELDS(Prepared, group, era, stamp, writes, reply, ok, over_quota)
 QUORATE_FIELDS(WasteEnd, deleted, over)
 QUORATE_FIELDS(WasteFound, group, era, upto, end, ok)
-QUORATE_FIELDS(Merged, group, era, origin, upto, ok, generation, rows, next_expiry_ms)
+QUORATE_FIELDS(OriginAt, origin, seq)
+void Fields(auto& io, Is<Merged> auto& x) {
+  auto& [group, era, origin, upto, ok, generation, rows, next_expiry_ms, redo] = x;
+  io(group, era, origin, upto, ok, generation, rows, next_expiry_ms);
+  if (!io.HasMore(!redo.empty())) return;
+  io(redo);
+  io.Require(!redo.empty());
+}
 void Fields(auto& io, Is<ModeState> auto& x) {
   auto& [mode, era, epoch, phase, change, fence, cut, given_up, blocked_by, absent] = x;
   io(mode, era, epoch);
@@ -73,34 +80,45 @@ void Fields(auto& io, Is<ModeState> auto& x) {
   io(change, fence, cut, given_up, blocked_by);
 }
 QUORATE_FIELDS(ApplyResult, index, took_effect, reply)
+QUORATE_FIELDS(Coverage, covered, named, redo, lost_refresh)
+bool HasTables(const auto& x) { return !x.coverage.empty() || !x.late.table.empty(); }
 // At the end of a value. Returns whether it is there.
-bool LateIfAny(auto& io, auto& late) {
-  if (!io.HasMore(!late.empty())) return false;
-  io(late);
-  io.Require(!late.empty());
+bool LateIfAny(auto& io, auto& x) {
+  if (!io.HasMore(!x.late.empty() || HasTables(x))) return false;
+  io(x.late);
+  const bool has_tables = io.HasMore(HasTables(x));
+  if (has_tables) io(x.late.table, x.coverage);
+  io.Require(has_tables ? HasTables(x) : !x.late.empty());
   return true;
 }
 bool HasAnyLate(const auto& groups) {
   return std::ranges::any_of(groups, [](const auto& group) { return !group.late.empty(); });
 }
 void Fields(auto& io, Is<Applied> auto& x) {
-  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history, late] = x;
+  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history, late,
+         coverage] = x;
   io(group, generation, upto, results, ok, mode, rows, next_expiry_ms);
-  if (!io.HasMore(has_history || !late.empty())) return;
+  if (!io.HasMore(has_history || !late.empty() || HasTables(x))) return;
   io(has_history);
-  if (!LateIfAny(io, late)) io.Require(has_history);
+  if (!LateIfAny(io, x)) io.Require(has_history);
 }
 QUORATE_FIELDS(QueryAnswer, request, reply)
 QUORATE_FIELDS(Answered, id, group, at, answers, ok, merged)
 QUORATE_FIELDS(SnapshotOpened, id, group, entry, generation, ok, mode, merged)
 QUORATE_FIELDS(ChunkRead, id, group, number, rows, last, ok)
-QUORATE_FIELDS(ChunkInstalled, id, group, number, ok)
+void Fields(auto& io, Is<ChunkInstalled> auto& x) {
+  auto& [id, group, number, ok, merged] = x;
+  io(id, group, number, ok);
+  if (!io.HasMore(!merged.empty())) return;
+  io(merged);
+  io.Require(!merged.empty());
+}
 QUORATE_FIELDS(FlushedGroup, group, generation, applied)
 QUORATE_FIELDS(MapFlushed, id, groups, ok)
 void Fields(auto& io, Is<GenerationSwitched> auto& x) {
-  auto& [group, generation, applied, ok, mode, rows, next_expiry_ms, late] = x;
+  auto& [group, generation, applied, ok, mode, rows, next_expiry_ms, late, coverage] = x;
   io(group, generation, applied, ok, mode, rows, next_expiry_ms);
-  LateIfAny(io, late);
+  LateIfAny(io, x);
 }
 QUORATE_FIELDS(ClientRequest, id, group, kind, session, seq, payload, timeout, copies, read_level,
                token, require_mode, min_epoch, max_lag)
@@ -119,7 +137,7 @@ void Fields(auto& io, Is<RecoveredOrigin> auto& x) {
 }
 void Fields(auto& io, Is<RecoveredGroup> auto& x) {
   auto& [group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
-         next_expiry_ms, is_restored, restored_revision, late] = x;
+         next_expiry_ms, is_restored, restored_revision, late, coverage, has_tombstones] = x;
   REQUIRE(!is_restored);  // no scenario restores the data directories
   io(group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
      next_expiry_ms);
@@ -128,9 +146,14 @@ QUORATE_FIELDS(Identity, cluster, node, incarnation)
 QUORATE_FIELDS(RecoveredSizes, group, era, origin, bytes)
 void Fields(auto& io, Is<Recovered> auto& x) {
   auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed,
-         has_unreadable_entries, past_boots] = x;
+         has_unreadable_entries, past_boots, boot_nonce] = x;
   io(identity, last_boot, groups);
-  const bool has_late = HasAnyLate(groups) || !past_boots.empty();
+  const auto has_writers = [&x] {
+    return x.boot_nonce != 0 || std::ranges::any_of(x.groups, [](const auto& group) {
+             return HasTables(group) || group.has_tombstones;
+           });
+  };
+  const bool has_late = HasAnyLate(groups) || !past_boots.empty() || has_writers();
   const bool has_last = has_unreadable_entries || has_late;
   const bool has_sizes = !sizes.empty() || is_removed || has_last;
   if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))
@@ -143,9 +166,12 @@ void Fields(auto& io, Is<Recovered> auto& x) {
   io(has_unreadable_entries);
   if (!io.HasMore(has_late)) return io.Require(has_unreadable_entries);
   for (auto& group : groups) io(group.late);
-  if (!io.HasMore(!past_boots.empty())) return io.Require(HasAnyLate(groups));
+  if (!io.HasMore(!past_boots.empty() || has_writers())) return io.Require(HasAnyLate(groups));
   io(past_boots);
-  io.Require(!past_boots.empty());
+  if (!io.HasMore(has_writers())) return io.Require(!past_boots.empty());
+  io(boot_nonce);
+  for (auto& group : groups) io(group.late.table, group.coverage, group.has_tombstones);
+  io.Require(has_writers());
 }
 
 // Records.
@@ -158,7 +184,7 @@ QUORATE_FIELDS(ResetLog, group, start)
 QUORATE_FIELDS(AppendOrigin, group, era, origin, first, entries)
 QUORATE_FIELDS(RepairEntries, group, first, entries)
 QUORATE_FIELDS(RepairOrigin, group, era, origin, before, entries)
-QUORATE_FIELDS(AdoptOrigin, group, era, origin, place)
+QUORATE_FIELDS(DeleteOrigin, group, era, origin)
 QUORATE_FIELDS(DropOriginPrefix, group, era, origin, upto, skips)
 QUORATE_FIELDS(ActInMode, group, index)
 QUORATE_FIELDS(DropEra, group, era)
@@ -228,7 +254,7 @@ inline constexpr std::uint8_t kTag =
     // Records
     PositionIn<T, BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
                DropGroup, AppendOrigin, DropOriginPrefix, ActInMode, DropEra, SetTimeFloor,
-               MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin, SetPastBoots>() +
+               MarkRemoved, RepairEntries, RepairOrigin, DeleteOrigin, SetPastBoots>() +
     // Effects
     PositionIn<T, Persist, Send, Apply, RunQuery, Reply, ReadLog, OpenSnapshot, ReadChunk,
                CloseSnapshot, InstallChunk, FlushMap, SwitchGeneration, DropGeneration, Stop,

@@ -132,7 +132,7 @@ void ConflictCheck::CheckLosers(EraId era, const std::string& key,
   for (const Eras::Write& write : writes) {
     excused.insert(write.replaced);
     if (!write.value || write.expiry_ms != 0) excused.insert(write.version);
-    if (!write.lists_seen) last_without_seen = std::max(last_without_seen, write.version);
+    if (write.seen.empty()) last_without_seen = std::max(last_without_seen, write.version);
     if (merged.Holds(write.dot)) winner = std::max(winner, write.version);
     if (has_restarted_ && write.is_put())
       excused.insert(std::exchange(last_of_origin[write.version.origin], write.version));

@@ -13,37 +13,6 @@ namespace {
 
 using RequestForm = ConnectionRequest::Kind;
 
-// Both branches may have a late entry with one number. No connection survives a restore, so its writes are of the newer one.
-bool IsOfNewerBranch(const Eras& eras, EraId era, const Eras::Owed& owed) {
-  EventualWrites writes;
-  if (!DecodeWrites(owed.entry.payload.bytes(), writes) || writes.empty()) return false;
-  const Eras::Write* const newer = eras.WriteIn(era, owed.dot, std::string(writes.front().key));
-  return newer != nullptr &&
-         (newer->refreshed == Version{} ? newer->version : newer->refreshed).ord ==
-             owed.entry.stamp.value();
-}
-
-// The origin's cursor may count the other branch, and a repair republishes the entry under another origin. Like a cursor, this
-// takes giving up an unreadable entry for its verdict.
-std::optional<Index> VerdictOfForkedEntry(const LateModel& late, std::uint32_t era,
-                                          const Eras::Owed& owed) {
-  EventualWrites written;
-  DecodeWrites(owed.entry.payload.bytes(), written);
-  for (const LateModel::Event& event : late.events()) {
-    if (event.era != era) continue;
-    if (event.kind == LateModel::Event::Kind::kSkipped &&
-        (event.dot.origin > owed.dot.origin ||
-         (event.dot.origin == owed.dot.origin && event.dot.seq >= owed.dot.seq)))
-      return event.index;
-    EventualWrites decided;
-    if (event.entry.stamp >= owed.entry.stamp &&
-        DecodeWrites(event.entry.payload.bytes(), decided) &&
-        std::ranges::equal(decided, written, {}, KeyWriteOf, KeyWriteOf))
-      return event.index;
-  }
-  return std::nullopt;
-}
-
 // Of the keys and values in the result of a history request.
 std::size_t ReturnedHistoryBytes(const service::Result& result) {
   const auto* const txn = std::get_if<TxnResult>(&result.body);
@@ -226,7 +195,7 @@ void ConnectionCheck::CheckLateWrites(const Connection& connection, const Finish
     if (earlier.writes && earlier.point.dot != OriginAt{} &&
         earlier.submitted.group == submitted.group && earlier.Overlaps(later))
       cluster_.late->CheckToken(submitted, result,
-                                {earlier.point.era, WithSeq({}, earlier.point.dot)});
+                                {earlier.point.era, VectorOf(earlier.point.dot)});
   }
 }
 
@@ -323,8 +292,9 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
         a.by_fallback && b.by_fallback && later.writes && !earlier.writes && a.dot >= b.dot;
     is_in_order = a.index <= b.index && !saw_later_write;
   } else if (a.is_eventual && b.dot == OriginAt{}) {
-    const VersionVector owed = a.dot != OriginAt{} ? WithSeq({}, a.dot) : a.seen;
-    is_in_order = b.seen.Covers(eras_.BeforeForks({later.submitted.group, a.era}, owed));
+    const VersionVector owed = a.dot != OriginAt{} ? VectorOf(a.dot) : a.seen;
+    is_in_order = b.seen.Covers(owed) || !eras_.IsTracked({later.submitted.group, a.era}) ||
+                  b.seen.Covers(eras_.StillThere({later.submitted.group, a.era}, owed));
   } else if (a.is_eventual && a.dot == OriginAt{}) {
     is_in_order = !a.seen.Holds(b.dot);
   } else if (a.is_eventual) {
@@ -354,16 +324,9 @@ bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& wri
   if (write.by_fallback) return holds_verdict();
   if (!write.is_eventual) return cluster_.holds(node, group, write.index);
   const EraId era{group, write.era};
-  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, eras_.OnNewerBranch(era, write.dot)))
-    return true;
-  const bool is_forked = eras_.OnNewerBranch(era, write.dot) != write.dot;
+  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, write.dot)) return true;
   for (const Eras::Owed& owed : eras_.OutsideCut(era)) {
-    if (owed.dot != write.dot) continue;
-    if (!is_forked) return holds_verdict();
-    if (!IsOfNewerBranch(eras_, era, owed)) continue;
-    const std::optional<Index> at =
-        model == nullptr ? std::nullopt : VerdictOfForkedEntry(model->late(), write.era, owed);
-    return at && cluster_.holds(node, group, *at);
+    if (owed.dot == write.dot) return holds_verdict();
   }
   const std::optional<Index> end = eras_.EndOf(era);
   return end && cluster_.holds(node, group, *end);

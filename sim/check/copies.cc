@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
-#include "engine/rows/meta.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
 
@@ -22,10 +22,12 @@ std::string_view UnsealedRow(const KvImage& rows, const std::string& key, std::u
 
 std::optional<DiskCopy::State> ReadStoredState(const DiskRows& disk, const MapSpace& space) {
   const std::string meta_key = TablePrefix(space, Table::kMeta) + std::string(kMetaKey);
+  const std::string ends_key = TablePrefix(space, Table::kMeta) + std::string(kEndsKey);
+  const std::string rows = JoinMetaRows(UnsealedRow(disk.map, meta_key, disk.seed),
+                                        UnsealedRow(disk.map, ends_key, disk.seed));
   KvMeta meta;
-  if (disk.bad_map_keys.contains(meta_key) ||
-      (disk.map.contains(meta_key) &&
-       !DecodeMeta(UnsealedRow(disk.map, meta_key, disk.seed), meta)))
+  if (disk.bad_map_keys.contains(meta_key) || disk.bad_map_keys.contains(ends_key) ||
+      (disk.map.contains(meta_key) && !DecodeWholeMeta(rows, meta)))
     return std::nullopt;
   DiskCopy::State state{meta.applied.index, meta.mode.era, meta.merged};
   state.is_eventual = meta.mode.mode == Mode::kEventual;
@@ -113,7 +115,7 @@ class LossSearch {
 
   static std::string NameOf(const LogName& log, std::uint64_t number) {
     return absl::StrCat("entry ", number,
-                        log == kRaftLog ? "" : absl::StrCat(" of origin ", log.second.value()));
+                        log == kRaftLog ? "" : absl::StrCat(" of origin ", Render(log.second)));
   }
 
   // Whether it is readable or not.
@@ -219,6 +221,11 @@ std::optional<DiskCopy> ReadCopy(NodeId node, const DiskRows& disk, GroupId grou
                 .state = ReadStoredState(disk, {group, start->start.generation})};
   for (const OriginRow& origin : copy.origins.origins)
     copy.logs[{origin.era, origin.origin}] = {origin.dropped.seq.value(), origin.last.seq.value()};
+  if (copy.state && copy.state->merged.sealed()) {  // a deleted log counts as compacted
+    for (const OriginEnd& end : copy.state->merged.sealed()->ends.ends())
+      copy.logs.try_emplace({copy.state->era, end.origin},
+                            DiskCopy::Log{end.place.seq.value(), end.place.seq.value()});
+  }
   FindHoles(disk, group, copy);
   // No state is rebuilt from a fallback log. The modes alternate from the one at birth.
   const std::uint32_t strong = start->start.mode.mode == Mode::kStrong ? 0 : 1;
@@ -305,7 +312,7 @@ std::optional<std::string> FindGapBeforeLogs(const DiskCopy& copy) {
   for (const OriginRow& row : copy.origins.origins) {
     if (copy.logs.contains({row.era, row.origin}) && row.era == copy.state->era && !row.skipped &&
         copy.state->merged.Of(row.origin) < row.dropped.seq)
-      return absl::StrCat("entry ", row.dropped.seq.value(), " of origin ", row.origin.value());
+      return absl::StrCat("entry ", row.dropped.seq.value(), " of origin ", Render(row.origin));
   }
   return std::nullopt;
 }

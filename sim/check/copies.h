@@ -12,7 +12,7 @@
 #include <vector>
 #include "engine/eventual/vector.h"
 #include "engine/raft/configuration.h"
-#include "sim/check/branches.h"
+#include "sim/check/era_coverage.h"
 #include "storage/mem_kv.h"
 #include "storage/rows.h"
 
@@ -29,7 +29,7 @@ struct DiskRows {
 
 // What one disk holds of one namespace.
 struct DiskCopy {
-  using LogName = std::pair<std::uint32_t, OriginId>;  // era and origin; {}: the Raft log
+  using LogName = std::pair<std::uint32_t, WriterId>;  // era and origin; {}: the Raft log
   struct Log {
     std::uint64_t start = 0;  // it has the entries (start, last]
     std::uint64_t last = 0;

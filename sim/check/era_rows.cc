@@ -10,16 +10,6 @@
 namespace quorate::sim {
 namespace {
 
-const Eras::Write* LatestMerged(const std::vector<Eras::Write>& writes,
-                                const VersionVector& merged) {
-  const Eras::Write* latest = nullptr;
-  for (auto write = writes.rbegin(); write != writes.rend(); ++write) {
-    if ((latest == nullptr || latest->IsBefore(*write)) && merged.Holds(write->dot))
-      latest = &*write;
-  }
-  return latest;
-}
-
 // nullptr: nothing is wrong. `stored` is empty if the key has no row.
 const char* FaultOfRow(const std::string& key, std::string_view stored, const Eras::Write& write,
                        const EraRowsCheck::Cleanup& cleanup) {
@@ -85,7 +75,8 @@ void EraRowsCheck::OnState(NodeId node, EraId era, const State& state) {
   if (all == nullptr || eras_.IsSpoiled(node, era.group) || eras_.IsLost(node)) return;
   const Cleanup cleanup = CleanupAt(era, state.applied);
   for (const auto& writes : *all) {
-    const Eras::Write* const latest = LatestMerged(writes.second, state.merged);
+    const Eras::Write* const latest =
+        eras_.LatestAt(era, state.merged, state.applied, writes.first);
     // Without a version, it had expired before the era began.
     if (latest == nullptr || latest->version == Version{}) continue;
     const auto row = state.rows.find(writes.first);

@@ -1,6 +1,6 @@
 // sim/check/eras.h — eventual namespaces: what replicas write, say and show, against every entry that was ever made.
 //
-// Model: the checkers' own account of each origin's log: an entry is *made* when its origin writes it, and given up when
+// Model: the checkers' own account of each writer's log: an entry is *made* when its writer writes it, and given up when
 //   a crash takes it from the only disk that had it. Beside it, what each node's disk holds of each log, written and
 //   durable. A vector names a set of entries, so it says what a state must be: the merge of exactly these, which is
 //   computed here from the writes, key by key, by code of its own (the codec is the engine's).
@@ -24,9 +24,9 @@
 //   Whose disk was given up for lost may have been the only one to hold something.
 // A row that was changed behind a replica's back is nobody's fault: its node is not held to SW-16 until its map is another
 //   one, or nobody once it has passed its state on. But without such a row none asks for another state.
-// After a fork (branches.h) the same checks apply. Vectors cannot tell the branches apart, so a read may show either, and a token
-//   promises nothing of the entries after the fork. FORK-1 a branch is given up only once it is republished · FORK-2 a repair
-//   republishes nothing else · FORK-3 the members end on one branch.
+// A node that was restored from an old disk has forgotten entries. Those that no other disk holds are lost; all other checks stay.
+//   Its own writes may be below the horizon (era_coverage.h), or beyond the cut (late_writes.h). FORK-1 no log forks · FORK-2 a log
+//   is deleted only once it is sealed.
 // Order: as in invariants.h; an entry is told by `OnWrite` before it may be durable.
 // Cost: O(what is written); a read O(writes of the keys that it asks for).
 // Threads: one. Errors: violations go to `Verdicts`.
@@ -42,10 +42,11 @@
 #include <vector>
 
 #include "engine/effect.h"
+#include "engine/eventual/token.h"
 #include "engine/input.h"
 #include "engine/kv/v1/command.h"
 #include "engine/record.h"
-#include "sim/check/branches.h"
+#include "sim/check/era_coverage.h"
 #include "sim/check/eventual_txns.h"
 #include "sim/check/fences.h"
 #include "sim/check/violation.h"
@@ -90,27 +91,29 @@ class Eras {
   void OnDurable(NodeId node, PersistSeq upto);
   void OnCrash(NodeId node, PersistSeq surviving);
   void OnWiped(NodeId node);
-  // The era in which the node may forget entries of the namespace within the promise of ADR 20.
-  std::optional<EraId> RestorableEra(NodeId node, GroupId group) const;
-  // Whether an era of the namespace was ended by a later entry.
-  bool HasEndedAfter(GroupId group, Index index) const;
-  // The stopped node's origin logs are those of an old copy.
-  void OnRestored(NodeId node, EraId era, const VersionVector& held, const VersionVector& dropped);
-  // The same for an era that the node will not act in again: it was dropped, or the copy knows of its end.
-  void OnRestoredAfterEnd(NodeId node, EraId era, const VersionVector& held);
-  // Before each step. Other steps create entries with writes only by republishing them.
-  void OnStepBegin(bool logs_client_write) { logs_client_write_ = logs_client_write; }
-  void OnTipsReceived(NodeId node, NodeId from, EraId era);
-  // A restore has made the record of the namespace's eras void. They count as dropped.
-  void Untrack(GroupId group);
-  // The namespaces with a fork whose start the repair cannot find, and why.
-  const std::map<GroupId, const char*>& hidden_forks() const { return hidden_forks_; }
-  // nullptr: the era is not tracked, has forked or has ended.
+  // Whether each other restored node has fetched again what it had lost of the namespace.
+  bool HaveRestoresCaughtUp(NodeId node, GroupId group) const;
+  // The stopped node's origin logs of the namespace are those of an old copy, whose state has applied this much.
+  void OnRestored(NodeId node, GroupId group, const std::vector<RecoveredOrigin>& logs,
+                  Index applied);
+  bool WasRestored(NodeId node, EraId era) const;
+  // Whether any node was.
+  bool HasRestore(EraId era) const { return IsKnown(era) && !groups_.at(era).restored.empty(); }
+  // Whether the node that has made the log was. Its entries may then appear at any time.
+  bool IsOfRestoredNode(EraId era, WriterId writer) const;
+  // An entry that the namespace's log needs, and that no member's disk holds.
+  std::optional<OriginAt> FindNeededButLost(GroupId group) const;
+  // nullptr: the era is not tracked or has ended.
   const CreatedLogs* PlainLogsOf(EraId era) const;
-  const Branches* BranchesOf(EraId era) const {
-    return groups_.contains(era) ? &groups_.at(era).branches : nullptr;
-  }
-  bool AreOnOneBranch(EraId era, const NodeSet& nodes) const;
+  // `mode`: that of the committed log at this entry, which is applied by itself.
+  void OnCommitted(GroupId group, const ModeState& mode, Index index, const Entry& entry);
+  // With each writer that its seal stands for. All vectors of this class are like that.
+  VersionVector Expand(EraId era, const VersionVector& vector) const;
+  // false: it is malformed.
+  bool DecodeToken(GroupId group, std::string_view bytes, Token& token) const;
+  // All that committed entries have named. Requires: IsKnown.
+  const VersionVector& Needed(EraId era) const { return groups_.at(era).coverage.needed(); }
+  VersionVector SealedAt(EraId era, Index index) const;
   // A row of this namespace is another one than it was, on that disk.
   void OnSpoiled(NodeId node, GroupId group);
   void OnMapReplaced(NodeId node, GroupId group);
@@ -165,15 +168,13 @@ class Eras {
 
   // ---- for the checker of late writes
   struct Owed {
-    OriginAt dot;  // as it is logged
+    OriginAt dot;
     OriginEntry entry;
     NodeId maker;
     NodeSet holders;
   };
-  // The acknowledged entries that the era has ended without, and the absentees that hold them.
+  // The acknowledged entries that the era has ended without, and the absentees and restored nodes that hold them.
   std::vector<Owed> OutsideCut(EraId era) const;
-  // Whether the node's log up to `last` has that entry of a forked log, or a copy of it.
-  bool PrefixKeeps(NodeId node, EraId era, OriginAt last, const Owed& owed) const;
   bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
   // Whether the era's latest switch leaves the node out.
   bool IsAbsent(NodeId node, EraId era) const;
@@ -182,28 +183,12 @@ class Eras {
   bool HasFallback(EraId era) const { return with_fallback_.contains(era); }
 
   // ---- for the checkers of connections
-  struct Write {  // of a key
-    OriginAt dot;
-    Version version;
-    std::optional<std::string> value;
-    Version replaced;  // what stood there, as its node says
-    std::uint64_t expiry_ms = 0;
-    Version refreshed =
-        {};  // of a refresh: the version of its entry. It repeats the write that has `version`
-    bool is_retimed = false;  // its batch may have changed the expiry time after it put the value
-
-    bool is_copy = false;
-    bool lists_seen = false;  // it has the layout of cluster version 6
-    bool is_put() const { return dot != OriginAt{} && refreshed == Version{} && !is_copy; }
-    bool IsBefore(const Write& other) const {
-      return std::tie(version, refreshed) < std::tie(other.version, other.refreshed);
-    }
-  };
+  using Write = CreatedWrite;
   // It has begun, and its namespace was not dropped. The functions below that name an era require this.
   bool IsTracked(EraId era) const { return IsKnown(era) && !groups_.at(era).dropped; }
-  // All writes that were made, by key. nullptr: it is not tracked, or a fork has made their versions ambiguous.
+  // All writes that were made, by key. nullptr: it is not tracked.
   const std::map<std::string, std::vector<Write>>* WritesOf(EraId era) const {
-    return IsTracked(era) && groups_.at(era).branches.empty() ? &groups_.at(era).writes : nullptr;
+    return IsTracked(era) ? &groups_.at(era).writes : nullptr;
   }
   // The log index at which it ended.
   std::optional<Index> EndOf(EraId era) const { return groups_.at(era).ended; }
@@ -213,23 +198,22 @@ class Eras {
   }
   // nullptr: the entry does not write the key.
   const Write* WriteIn(EraId era, OriginAt dot, const std::string& key) const;
-  // The row that the merge of `seen` has under the key, perhaps an expired one; nullptr: none. One for each branch.
+  // The row that the merge of `seen` has under the key, perhaps an expired one; nullptr: none. After a restore, it
+  // may depend on the applied index, so there is one for each.
   std::vector<const Write*> RowsAt(EraId era, const VersionVector& seen,
                                    const std::string& key) const;
-  // Without the entries after a fork.
-  VersionVector BeforeForks(EraId era, const VersionVector& seen) const;
+  // The write that stands there at this index, perhaps a delete; nullptr: none.
+  const Write* LatestAt(EraId era, const VersionVector& seen, Index applied,
+                        const std::string& key) const;
   // How many entries of all eras of the namespace put this value under this key.
   std::size_t EntriesThatPut(GroupId group, const std::string& key, const std::string& value) const;
-  // Whether its disk holds the resolved entry, or was wiped and may have held it.
+  // Whether its disk holds the entry, or was wiped or restored and may have held it.
   bool HoldsOrLost(NodeId node, EraId era, OriginAt dot) const;
-  // Resolves the entry of a write that has just been acknowledged.
-  OriginAt OnNewerBranch(EraId era, OriginAt dot) const {
-    return groups_.at(era).branches.OnNewer(dot);
-  }
   // Of what a client has seen, what can be shown to it still.
   VersionVector StillThere(EraId era, const VersionVector& seen) const;
 
  private:
+  static constexpr Index kAllApplied{~std::uint64_t{0}};
   using Made = CreatedEntry;
   struct Acked {
     OriginAt dot;
@@ -250,9 +234,10 @@ class Eras {
     std::vector<Configuration> members;  // each since it began, in order
     bool dropped = false;                // by some node: what it did is of no concern any more
     bool expires = false;                // some row of it will be over one day
-    std::map<OriginId, NodeId> makers;
+    std::map<WriterId, NodeId> makers;
     CreatedLogs logs;
-    Branches branches;
+    EraCoverage coverage;
+    NodeSet restored;
     ModeState latest_mode;
     std::map<std::string, std::vector<Write>> writes;
     std::map<std::pair<std::uint64_t, Index>, absl::InlinedVector<Digest, 1>>
@@ -267,9 +252,8 @@ class Eras {
   struct Written {  // to a node's disk, and not durable yet
     PersistSeq seq;
     EraId era;
-    OriginId origin;
+    WriterId origin;
     OriginSeq last;  // 0: the logs were dropped
-    bool is_adoption = false;
   };
   struct Asked {
     ClientRequest request;
@@ -286,12 +270,13 @@ class Eras {
     std::map<EraId, VersionVector> written;
     std::map<EraId, VersionVector> durable;
     std::map<EraId, VersionVector> dropped;
-    std::map<EraId, std::map<OriginId, Skipped>> skipped;
+    std::map<EraId, std::map<WriterId, Skipped>> skipped;
     std::map<EraId, VersionVector> promised;   // said to be durable
     std::map<EraId, VersionVector> forgotten;  // what it held before it was restored
-    std::map<EraId, VersionVector> given_up;   // and before it adopted another branch
+    std::map<EraId, std::map<WriterId, OriginSeq>>
+        ends;  // of its logs; `written` also has the sealed ones
     std::map<EraId, VersionVector> held_when_wiped;
-    std::set<std::pair<EraId, OriginId>> shown_older_branch;  // by a peer's tips, in this boot
+    std::set<std::pair<EraId, WriterId>> writing;  // the logs that this boot has made entries of
     std::deque<Written> pending;
     std::map<RequestId, Asked> asked;
     std::map<RequestId, std::pair<GroupId, Payload>> early_writes;
@@ -307,26 +292,26 @@ class Eras {
 
   void OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& append);
   void OnDropPrefix(NodeId node, PersistSeq seq, const DropOriginPrefix& prefix);
-  void OnAdopt(NodeId node, PersistSeq seq, const AdoptOrigin& adopt);
-  void LookAtForkLimits(EraId era);
-  // What its disk holds, or held of a branch that its state may still show.
-  static VersionVector MayShow(Node& node, EraId era);
+  void OnDelete(NodeId node, const DeleteOrigin& deletion);
+  // The node's state has applied this much, so it stands for all that is sealed by then.
+  void OnLogStart(NodeId node, PersistSeq seq, GroupId group, const LogStart& start);
+  // The furthest entry of the log that some member's disk holds.
+  OriginSeq HeldByAnyMember(EraId era, WriterId writer) const;
   // Peers may still count on it.
   static bool HeldBefore(const Node& node, EraId era, OriginAt dot);
-  // Whether some disk holds the resolved entry, or a copy of it.
   bool IsOnSomeDisk(EraId era, OriginAt dot) const;
   bool IsOnDiskOf(NodeId node, EraId era, OriginAt dot) const;
   // After a member has left.
   void CheckHandover(EraId era);
   void CheckRows(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
-                 const VersionVector& seen);
+                 const VersionVector& seen, Index applied);
   void OnRepair(NodeId id, const RepairOrigin& repair);
   void OnSkip(NodeId node, PersistSeq seq, const DropOriginPrefix& prefix);
   // Held by a majority of voters: all that any node has ever dropped of the era.
   bool IsKept(EraId era) const;
-  void Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry& entry);
+  void Make(NodeId node, std::uint32_t era, Group& group, OriginAt dot, const OriginEntry& entry);
   const EraId* Latest(GroupId group) const;
-  void GiveUp(Group& group, OriginId origin, OriginSeq from);
+  void GiveUp(Group& group, WriterId origin, OriginSeq from);
   void MarkRetimed(NodeId node, GroupId number, const Payload& command, const Outcome& outcome);
   void OnRefused(NodeId node, const Asked& asked);
   static std::optional<Asking> PutBy(NodeId node, const ClientRequest& request);
@@ -335,7 +320,7 @@ class Eras {
   void CheckTxnWrites(Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                       OriginAt dot);
   void CheckTxnReads(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
-                     const VersionVector& seen);
+                     const VersionVector& seen, Index applied);
   void LookForOldWrites(const Node& node, EraId era, OriginAt dot, const OriginEntry& entry);
   void CheckRead(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                  const VersionVector& seen);
@@ -343,7 +328,7 @@ class Eras {
   static std::optional<OriginAt> AckedBy(const Group& group, NodeId node,
                                          const VersionVector& token);
   // The first entry that it lacks of this origin, less one.
-  static OriginSeq HoldsUpTo(const Node& node, EraId era, OriginId origin);
+  static OriginSeq HoldsUpTo(const Node& node, EraId era, WriterId origin);
   static bool Holds(const Node& node, EraId era, OriginAt dot);
   std::size_t HoldersOf(EraId era, OriginAt dot) const;
   // All members of some configuration, or a majority of its voters; those whose disks were wiped may have held it when they said so.
@@ -357,18 +342,19 @@ class Eras {
   std::size_t Wiped() const;
   // A write finds another one of its key that its node has, unless that was deleted and let go of.
   static bool Finds(const Group& group, const Write& write, const Write& other);
+  using KeyWrites = std::pair<const std::string, std::vector<Write>>;
   // The latest write of a key once exactly the entries within `seen` are merged; nullptr: there is none.
-  static const Write* Latest(const std::vector<Write>& writes, const VersionVector& seen);
+  static const Write* Latest(const Group& group, const KeyWrites& key, const VersionVector& seen,
+                             Index applied = kAllApplied);
   // The same; nullptr: nothing stands there.
-  static const Write* Winner(const std::vector<Write>& writes, const VersionVector& seen);
+  static const Write* Winner(const Group& group, const KeyWrites& key, const VersionVector& seen,
+                             Index applied);
   static std::string Where(NodeId node, EraId era);
 
   Verdicts& verdicts_;
   const KvLimits limits_;
   const Duration bound_;  // how far ahead of its date a node takes entries
   std::uint64_t keep_most_;
-  bool logs_client_write_ = false;
-  std::map<GroupId, const char*> hidden_forks_;
   Fences fences_;
   std::map<EraId, Group> groups_;
   std::map<NodeId, Node> nodes_;

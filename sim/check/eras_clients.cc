@@ -33,14 +33,13 @@ void Eras::OnWriteBeforeEra(NodeId node, const ClientRequest& request) {
 void Eras::MarkRetimed(NodeId node, GroupId number, const Payload& command,
                        const Outcome& outcome) {
   Token seen;
-  if (outcome.token.empty() || !Decode(outcome.token.bytes(), seen)) return;
+  if (outcome.token.empty() || !DecodeToken(number, outcome.token.bytes(), seen)) return;
   const auto group = groups_.find({number, seen.era});
   TxnBatch batch;
   if (group == groups_.end() || !TxnBatchOf(command.bytes()) ||
       !DecodeTxnBatch(command.bytes().substr(1), batch))
     return;
-  std::optional<OriginAt> dot = AckedBy(group->second, node, seen.seen);
-  if (dot) dot = group->second.branches.OnNewer(*dot);
+  const std::optional<OriginAt> dot = AckedBy(group->second, node, seen.seen);
   for (const Txn& txn : batch.txns) {
     for (const std::string& key : ShapeOf(txn).refreshed) {
       const auto writes = group->second.writes.find(key);
@@ -95,7 +94,7 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   if (asked.request.kind != RequestKind::kWrite && outcome.result.empty()) return;
   const absl::StatusOr<KvReply> reply = DecodeReply(outcome.result.bytes());
   Token seen;
-  const bool good = reply.ok() && Decode(outcome.token.bytes(), seen) &&
+  const bool good = reply.ok() && DecodeToken(asked.request.group, outcome.token.bytes(), seen) &&
                     groups_.contains({asked.request.group, seen.era});
   if (!verdicts_.Expect(Check::kWellFormedAnswer, good || groups_.at(asked.era).dropped, [&] {
         return Where(id, asked.era) + "a response without a reply or a token";
@@ -106,7 +105,7 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   Group& group = groups_.at(era);
   if (group.dropped) return;
   Token brought;
-  Decode(asked.request.token.bytes(), brought);
+  DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   verdicts_.Expect(Check::kSeenIsShown, brought.era <= seen.era, [&] {
     return absl::StrCat(Where(id, era), "answers a client that has seen era ", brought.era);
   });
@@ -121,19 +120,15 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
       asked.request.copies == kQuorumOfCopies || asked.request.copies == kAllCopies;
   if (group.ended &&
       (needs_quorum ||
-       !IsAbsent(id, era))) {  // it waited for others, and was told once it stood in the cut
+       !(IsAbsent(id, era) ||
+         WasRestored(id, era)))) {  // it waited for others, and was told once it stood in the cut
     const bool is_lost = StandsOnlyWithLost(era, *dot);
-    verdicts_.Expect(Check::kFate,
-                     is_lost || group.branches.Keeps(era.era, group.cut,
-                                                     group.branches.OnNewer(*dot), group.logs),
-                     [&] {
-                       return Where(id, era) + "acknowledges " + Show(*dot) +
-                              ", which the next era begins without";
-                     });
+    verdicts_.Expect(Check::kFate, is_lost || group.cut.Holds(*dot), [&] {
+      return Where(id, era) + "acknowledges " + Show(*dot) + ", which the next era begins without";
+    });
     return;
   }
-  const OriginAt resolved = group.branches.OnNewer(*dot);
-  group.acked.push_back({resolved, HoldersOf(era, resolved), needs_quorum});
+  group.acked.push_back({*dot, HoldersOf(era, *dot), needs_quorum});
   if (MajorityHoldsNow(era, *dot)) group.acked_by_majority.Raise(dot->origin, dot->seq);
 }
 
@@ -153,7 +148,7 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   if (!verdicts_.Expect(Check::kFate, acked.has_value(),
                         [&] { return where() + "acknowledges a write that has no entry"; }))
     return;
-  const OriginAt dot = group.branches.OnNewer(*acked);
+  const OriginAt dot = *acked;
   const auto log = group.logs.find(dot.origin);
   const bool made = log != group.logs.end() && dot.seq.value() <= log->second.size();
   if (!verdicts_.Expect(Check::kFate, made, [&] {
@@ -165,14 +160,13 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   const bool enough = copies == kQuorumOfCopies ? MajorityHolds(number, dot)
                       : copies == kAllCopies    ? AllHold(number, dot)
                                                 : VotersHold(number, dot, copies.value());
-  const bool is_late =
-      IsAbsent(id, number) && !group.branches.Keeps(number.era, group.cut, dot, group.logs);
+  const bool is_late = (IsAbsent(id, number) || WasRestored(id, number)) && !group.cut.Holds(dot);
   verdicts_.Expect(Check::kFate, (group.ended && !is_late) || enough, [&] {
     return absl::StrCat(where(), "acknowledges ", Show(dot), " on ", holders,
                         " disks; the client requested ", copies.value());
   });
   const Stamp stamp = log->second[dot.seq.value() - 1].stamp;
-  const Version version{number.era, stamp.value(), acked->origin.value()};
+  const Version version{number.era, stamp.value(), dot.origin.origin.value()};
   CheckTxnWrites(group, id, asked, reply, dot);
   // What was asked is what stands in the entry.
   const KeyTxn command = DecodeKeyTxn(asked.request.payload.bytes()).value_or(KeyTxn{});
@@ -192,7 +186,7 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
     });
   }
   Token brought;
-  Decode(asked.request.token.bytes(), brought);
+  DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   brought.seen = brought.era == number.era ? StillThere(number, brought.seen) : VersionVector();
   TxnBatch batch;
   if (!brought.seen.empty() &&
@@ -245,7 +239,7 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
   TxnBatch batch;
   if (!bytes || !DecodeTxnBatch(*bytes, batch)) return;
   Token brought;
-  Decode(asked.request.token.bytes(), brought);
+  DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   const VersionVector seen =
       brought.era == asked.era.era ? StillThere(asked.era, brought.seen) : VersionVector();
   EntryWrites entry{.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp)};
@@ -256,7 +250,8 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
     for (const std::string& key : shape.keys) entry.keys.try_emplace(key);
     refreshed.insert(shape.refreshed.begin(), shape.refreshed.end());
   }
-  for (auto& [key, writes] : group.writes) {
+  for (auto& of_key : group.writes) {
+    auto& [key, writes] = of_key;
     const auto own = std::find_if(writes.rbegin(), writes.rend(),
                                   [dot](const Write& one) { return one.dot == dot; });
     const bool is_written = own != writes.rend();
@@ -269,7 +264,7 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
                               ? std::optional(ModelRow{*own->value, Version{}, own->expiry_ms})
                               : std::nullopt);
     }
-    const Write* const floor = Latest(writes, seen);
+    const Write* const floor = Latest(group, of_key, seen);
     const Version found = !is_written ? Version{} : about.is_refresh ? own->version : own->replaced;
     const Write* last_own = nullptr;
     for (const Write& other : writes) {
@@ -300,7 +295,7 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
 }
 
 void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
-                         const VersionVector& seen) {
+                         const VersionVector& seen, Index applied) {
   const std::string bytes(*TxnBatchOf(asked.request.payload.bytes()));
   TxnBatch batch;
   if (!DecodeTxnBatch(bytes, batch)) return;
@@ -316,9 +311,10 @@ void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, cons
     named.insert(shape.keys.begin(), shape.keys.end());
     needs_all |= shape.has_unnamed_keys;
   }
-  for (const auto& [key, writes] : group.writes) {
+  for (const KeyWrites& writes : group.writes) {
+    const std::string& key = writes.first;
     if (!needs_all && !named.contains(key)) continue;
-    const Write* const latest = Latest(writes, seen);
+    const Write* const latest = Latest(group, writes, seen, applied);
     if (latest != nullptr && latest->value)
       merged.rows[key] = {*latest->value, latest->version, latest->expiry_ms};
     if (latest == nullptr || latest->value || latest->dot == OriginAt{}) ++merged.max_stored_keys;
@@ -334,7 +330,6 @@ void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, cons
 
 const Eras::Write* Eras::WriteIn(EraId era, OriginAt dot, const std::string& key) const {
   const Group& group = groups_.at(era);
-  dot = group.branches.OnNewer(dot);
   const auto writes = group.writes.find(key);
   if (writes == group.writes.end()) return nullptr;
   const auto write = std::find_if(writes->second.rbegin(), writes->second.rend(),
@@ -347,10 +342,19 @@ std::vector<const Eras::Write*> Eras::RowsAt(EraId era, const VersionVector& see
   const Group& group = groups_.at(era);
   const auto writes = group.writes.find(key);
   if (writes == group.writes.end()) return {nullptr};
-  std::vector<const Write*> rows;
-  for (const VersionVector& resolved : group.branches.Resolutions(seen))
-    rows.push_back(Winner(writes->second, resolved));
+  std::vector<const Write*> rows = {Winner(group, *writes, seen, Index())};
+  if (group.restored.empty()) return rows;
+  for (const Index applied : group.coverage.Removals()) {
+    const Write* const row = Winner(group, *writes, seen, applied);
+    if (row != rows.back()) rows.push_back(row);
+  }
   return rows;
+}
+
+const Eras::Write* Eras::LatestAt(EraId era, const VersionVector& seen, Index applied,
+                                  const std::string& key) const {
+  const Group& group = groups_.at(era);
+  return Latest(group, *group.writes.find(key), seen, applied);
 }
 
 std::size_t Eras::EntriesThatPut(GroupId number, const std::string& key,
@@ -365,17 +369,29 @@ std::size_t Eras::EntriesThatPut(GroupId number, const std::string& key,
   return count;
 }
 
-const Eras::Write* Eras::Latest(const std::vector<Write>& writes, const VersionVector& seen) {
+const Eras::Write* Eras::Latest(const Group& group, const KeyWrites& key, const VersionVector& seen,
+                                Index applied) {
+  const std::vector<Write>& writes = key.second;
   const Write* latest = nullptr;
   for (const Write& write : writes) {
-    if (!seen.Holds(write.dot)) continue;
-    if (latest == nullptr || latest->IsBefore(write)) latest = &write;
+    if (seen.Holds(write.dot) && (latest == nullptr || latest->IsBefore(write))) latest = &write;
   }
-  return latest;
+  if (group.restored.empty() || latest == nullptr || (latest->value && latest->expiry_ms == 0))
+    return latest;
+  // A restored node's write stands if the later ones were removed before it was covered.
+  const std::vector<Index> removed = group.coverage.RemovedAt(key.first, writes);
+  const Write* revived = nullptr;
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    if (!seen.Holds(writes[i].dot) || (removed[i] != Index() && removed[i] <= applied)) continue;
+    if (revived == nullptr || revived->IsBefore(writes[i])) revived = &writes[i];
+  }
+  if (revived != nullptr && revived != latest) ReachMark("era.key_brought_back");
+  return revived == nullptr ? latest : revived;
 }
 
-const Eras::Write* Eras::Winner(const std::vector<Write>& writes, const VersionVector& seen) {
-  const Write* winner = Latest(writes, seen);
+const Eras::Write* Eras::Winner(const Group& group, const KeyWrites& key, const VersionVector& seen,
+                                Index applied) {
+  const Write* winner = Latest(group, key, seen, applied);
   return winner != nullptr && winner->value ? winner : nullptr;
 }
 
@@ -385,7 +401,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   const EraId number = asked.era;
   const auto where = [&] { return Where(id, number); };
   Token brought;
-  Decode(asked.request.token.bytes(), brought);
+  DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   brought.seen = brought.era == number.era ? StillThere(number, brought.seen) : VersionVector();
   verdicts_.Expect(Check::kSeenIsShown, seen.Covers(brought.seen), [&] {
     return absl::StrCat(where(), "shows ", Render(seen), " to a client that has seen ",
@@ -397,25 +413,27 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
         return absl::StrCat(where(), "shows ", Render(seen), " to a quorum read that arrived when ",
                             Render(asked.floor), " was acknowledged by a majority");
       });
-  const VersionVector durable = MayShow(nodes_[id], number);
+  const VersionVector& durable = nodes_[id].durable[number];
   verdicts_.Expect(Check::kShownIsDurable, group.ended || durable.Covers(seen), [&] {
     return absl::StrCat(where(), "shows ", Render(seen), ", its disk holds ", Render(durable));
   });
-  if (group.branches.empty()) return CheckRows(group, id, asked, reply, seen);
-  // The state follows the log to another branch only with a snapshot.
+  if (group.restored.empty()) return CheckRows(group, id, asked, reply, seen, Index());
+  // The reply does not say which removals its node had applied.
   const Verdicts before = verdicts_;
-  for (const VersionVector& resolved : group.branches.Resolutions(seen)) {
+  std::vector<Index> removals = group.coverage.Removals();
+  removals.insert(removals.begin(), Index());
+  for (auto applied = removals.rbegin(); applied != removals.rend(); ++applied) {
     verdicts_ = before;
-    CheckRows(group, id, asked, reply, resolved);
+    CheckRows(group, id, asked, reply, seen, *applied);
     if (!verdicts_.found() && verdicts_.passed_over() == before.passed_over()) return;
   }
 }
 
 void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
-                     const VersionVector& seen) {
+                     const VersionVector& seen, Index applied) {
   const auto where = [&] { return Where(id, asked.era); };
   if (TxnBatchOf(asked.request.payload.bytes()))
-    return CheckTxnReads(group, id, asked, reply, seen);
+    return CheckTxnReads(group, id, asked, reply, seen, applied);
   if (reply.status != ReplyStatus::kOk && reply.status != ReplyStatus::kNotFound) return;
   const absl::StatusOr<Query> query = DecodeQuery(asked.request.payload.bytes());
   if (!query.ok()) return;
@@ -435,7 +453,8 @@ void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const Kv
   std::vector<std::pair<std::string, const Write*>> due;
   if (const auto* get = std::get_if<Get>(&*query)) {
     const auto writes = group.writes.find(get->key);
-    const Write* winner = writes == group.writes.end() ? nullptr : Winner(writes->second, seen);
+    const Write* winner =
+        writes == group.writes.end() ? nullptr : Winner(group, *writes, seen, applied);
     const bool absent = reply.rows.size() == 1 && reply.rows.front().version == Version{};
     if (!shown(winner, date_ms) || (absent && !shown(winner, latest_ms))) winner = nullptr;
     due.emplace_back(get->key, winner);
@@ -443,7 +462,7 @@ void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const Kv
     const Range& range = std::get<Range>(*query);
     for (auto at = group.writes.lower_bound(range.from); at != group.writes.end(); ++at) {
       if (!range.to.empty() && at->first >= range.to) break;
-      const Write* winner = Winner(at->second, seen);
+      const Write* winner = Winner(group, *at, seen, applied);
       const bool told = std::any_of(reply.rows.begin(), reply.rows.end(),
                                     [&](const ReplyRow& row) { return row.key == at->first; });
       if (shown(winner, told ? date_ms : latest_ms)) due.emplace_back(at->first, winner);
@@ -480,9 +499,9 @@ void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const Kv
   if (from == next) return;
   // Or it ends at something that was deleted or is over, behind what it shows.
   const auto gone = group.writes.find(from);
-  const bool stands = gone != group.writes.end() && !shown(Winner(gone->second, seen), latest_ms) &&
-                      (next.empty() || from < next) &&
-                      (reply.rows.empty() || reply.rows.back().key < from);
+  const bool stands =
+      gone != group.writes.end() && !shown(Winner(group, *gone, seen, applied), latest_ms) &&
+      (next.empty() || from < next) && (reply.rows.empty() || reply.rows.back().key < from);
   expect(stands, common);
 }
 
@@ -495,9 +514,7 @@ void Eras::OnShown(NodeId node, EraId era, const Query& query, const KvReply& re
   asked.request.kind = RequestKind::kStaleRead;
   asked.request.payload = Payload(EncodeQuery(query));
   const Group& group = groups_.at(era);
-  CheckRead(group, node, asked, reply, merged);
-  if (!group.branches.empty() && !IsSpoiled(node, era.group))
-    CheckRows(group, node, asked, reply, group.branches.Resolve(node, merged));
+  CheckRead(group, node, asked, reply, Expand(era, merged));
 }
 
 }  // namespace quorate::sim

@@ -24,7 +24,8 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
   Node& node = nodes_[id];
   node.pending.clear();
   node.asked.clear();
-  node.shown_older_branch.clear();
+  node.writing.clear();
+  node.ends.clear();
   for (auto& each : groups_) {
     const EraId era = each.first;
     const Concerning about(verdicts_, era.group);
@@ -35,13 +36,15 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
     VersionVector held;
     VersionVector skipped;
     VersionVector starts;
-    Branches& branches = each.second.branches;
-    for (const auto& fork : branches.forks())
-      branches.Follow(id, {fork.first, {}}, {}, each.second.logs);
+    // FORK-2 and STEP-4 check that a sealed log is deleted only once the state holds it.
+    if (node.durable.contains(era)) {
+      held = each.second.coverage.sealed();
+      held.Meet(node.durable.at(era));
+    }
     for (const RecoveredOrigin& origin : found->origins) {
       if (origin.era != era.era) continue;
       held.Raise(origin.origin, origin.last.seq);
-      branches.Follow(id, {origin.origin, origin.last.seq}, origin.last.chain, each.second.logs);
+      node.ends[era][origin.origin] = origin.last.seq;
       starts.Raise(origin.origin, origin.dropped.seq);
       if (origin.skipped) skipped.Raise(origin.origin, origin.dropped.seq);
     }
@@ -77,24 +80,25 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
   const Concerning about(verdicts_, std::visit(group_of, record));
   if (!with_fallback_.empty() && std::visit(is_of_fallback, record)) return;
   if (const auto* reset = std::get_if<ResetLog>(&record)) {
+    OnLogStart(id, seq, reset->group, reset->start);
     if (reset->start.mode.mode != Mode::kEventual || reset->start.entry != EntryId{}) return;
     Group& group = groups_[{reset->group, reset->start.mode.era}];
     if (group.members.empty()) group.members.push_back(reset->start.configuration);
   } else if (const auto* append = std::get_if<AppendOrigin>(&record)) {
     OnAppend(id, seq, *append);
-    LookAtForkLimits({append->group, append->era});
-  } else if (const auto* adopt = std::get_if<AdoptOrigin>(&record)) {
-    OnAdopt(id, seq, *adopt);
-    LookAtForkLimits({adopt->group, adopt->era});
+  } else if (const auto* start = std::get_if<DropPrefix>(&record)) {
+    OnLogStart(id, seq, start->group, start->start);
+  } else if (const auto* deletion = std::get_if<DeleteOrigin>(&record)) {
+    OnDelete(id, *deletion);
   } else if (const auto* repair = std::get_if<RepairOrigin>(&record)) {
     OnRepair(id, *repair);
   } else if (const auto* prefix = std::get_if<DropOriginPrefix>(&record)) {
     OnDropPrefix(id, seq, *prefix);
-    LookAtForkLimits({prefix->group, prefix->era});
   } else if (const auto* drop = std::get_if<DropGroup>(&record)) {
     for (auto& [era, group] : groups_) {
       if (era.group != drop->group) continue;
       group.dropped = true;
+      nodes_[id].ends.erase(era);
       nodes_[id].pending.push_back({seq, era, {}, {}});
     }
   } else if (const auto* over = std::get_if<DropEra>(&record)) {
@@ -104,8 +108,33 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
     verdicts_.Expect(Check::kFate, ended, [&] {
       return Where(id, era) + "drops the logs of an era that has not ended";
     });
+    nodes_[id].ends.erase(era);
     nodes_[id].pending.push_back({seq, era, {}, {}});
   }
+}
+
+// The state that a log starts from holds what was sealed by then.
+void Eras::OnLogStart(NodeId id, PersistSeq seq, GroupId number, const LogStart& start) {
+  Node& node = nodes_[id];
+  for (const auto& [era, group] : groups_) {
+    if (era.group != number || group.ended.value_or(kAllApplied) <= start.entry.index) continue;
+    const VersionVector sealed = group.coverage.SealedAt(start.entry.index);
+    for (const OriginAt& last : sealed.origins()) {
+      if (node.written[era].Holds(last)) continue;
+      node.written[era].Raise(last.origin, last.seq);
+      node.pending.push_back({seq, era, last.origin, last.seq});
+    }
+  }
+}
+
+void Eras::OnDelete(NodeId id, const DeleteOrigin& deletion) {
+  const EraId era{deletion.group, deletion.era};
+  const OriginAt last{deletion.origin, std::exchange(nodes_[id].ends[era][deletion.origin], {})};
+  const Group& group = groups_.at(era);
+  verdicts_.Expect(
+      Check::kOnlySealedLogGoes, group.dropped || group.coverage.sealed().Holds(last), [&] {
+        return Where(id, era) + "deletes a log up to " + Show(last) + ", which is not sealed";
+      });
 }
 
 void Eras::OnRepair(NodeId id, const RepairOrigin& repair) {
@@ -113,7 +142,7 @@ void Eras::OnRepair(NodeId id, const RepairOrigin& repair) {
   Group& group = groups_[era];
   if (group.dropped) return;
   const OriginAt last{repair.origin, OriginSeq(repair.before.seq.value() + repair.entries.size())};
-  const std::vector<Made>& log = group.logs[group.branches.Resolve(id, last).origin];
+  const std::vector<Made>& log = group.logs[last.origin];
   std::uint64_t at = repair.before.seq.value();
   for (const OriginEntry& entry : repair.entries) {
     const bool is_same = at < log.size() && log[at].stamp == entry.stamp &&
@@ -132,7 +161,15 @@ void Eras::OnDropPrefix(NodeId id, PersistSeq seq, const DropOriginPrefix& prefi
   const OriginAt last{prefix.origin, prefix.upto.seq};
   Node& node = nodes_[id];
   const Group& group = groups_.at(era);
-  // A later snapshot repeats the start of a log that has skipped or adopted entries, and so drops none.
+  if (OriginSeq& end = node.ends[era][last.origin]; end < last.seq) {
+    end = last.seq;
+    verdicts_.Expect(
+        Check::kOnlySealedLogGoes, group.dropped || node.written[era].Holds(last), [&] {
+          return Where(id, era) + "continues a log after " + Show(last) + ", which its state lacks";
+        });
+    return;
+  }
+  // A later snapshot repeats the start of a log that has skipped entries, and so drops none.
   if (const auto skipped = node.skipped[era].find(prefix.origin);
       skipped != node.skipped[era].end() &&
       (skipped->second.lacked || skipped->second.to == last.seq)) {
@@ -141,11 +178,9 @@ void Eras::OnDropPrefix(NodeId id, PersistSeq seq, const DropOriginPrefix& prefi
   }
   node.dropped[era].Raise(last.origin, last.seq);
   if (group.dropped || group.ended || AllHold(era, last)) return;
-  std::uint64_t created = group.logs.at(last.origin).size();
-  if (const auto newer = group.logs.find(Branches::NewerOf(last.origin)); newer != group.logs.end())
-    created = std::max<std::uint64_t>(created, newer->second.size());
-  const std::uint64_t kept = created - last.seq.value();
-  verdicts_.Expect(Check::kCollected, kept >= keep_most_ && IsKept(era), [&] {
+  const std::uint64_t kept = group.logs.at(last.origin).size() - last.seq.value();
+  const bool is_due = kept >= keep_most_ || group.coverage.sealed().Holds(last);
+  verdicts_.Expect(Check::kCollected, is_due && IsKept(era), [&] {
     return absl::StrCat(Where(id, era), "drops ", Show(last), ", which is on ",
                         HoldersOf(era, last), " disks, and only ", kept,
                         " entries were created since");
@@ -159,14 +194,13 @@ void Eras::OnSkip(NodeId id, PersistSeq seq, const DropOriginPrefix& prefix) {
   Group& group = groups_[era];
   const OriginAt last{prefix.origin, prefix.upto.seq};
   VersionVector& written = node.written[era];
-  group.branches.Follow(id, last, prefix.upto.chain, group.logs);
-  const auto log = group.logs.find(group.branches.Resolve(id, last).origin);
+  const auto log = group.logs.find(last.origin);
   const bool made = log != group.logs.end() && last.seq > OriginSeq() &&
                     last.seq.value() <= log->second.size() &&
                     log->second[last.seq.value() - 1].stamp == prefix.upto.stamp;
-  const bool own = group.makers.contains(last.origin) && group.makers.at(last.origin) == id &&
-                   !group.branches.IsAfterFork(last);
-  verdicts_.Expect(Check::kOneDot, group.dropped || (made && !own && !written.Holds(last)), [&] {
+  const bool own = node.writing.contains({era, last.origin});
+  const OriginSeq end = std::exchange(node.ends[era][last.origin], last.seq);
+  verdicts_.Expect(Check::kOneDot, group.dropped || (made && !own && end < last.seq), [&] {
     return absl::StrCat(Where(id, era), "resumes after ", Show(last), ", having ", Render(written));
   });
   Skipped& skipped = node.skipped[era].try_emplace(last.origin).first->second;
@@ -224,8 +258,7 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
   const NodeSet& absent = group.latest_mode.absent;
   NodeSet members = group.members.empty() ? NodeSet() : group.members.back().Members();
   for (const NodeId node : absent) Remove(members, node);
-  const VersionVector cut =
-      members.empty() ? logged_cut : group.branches.Resolve(members.front(), logged_cut);
+  const VersionVector cut = group.coverage.Expand(logged_cut);
   group.cut = cut;
   const auto expect = [&](Check check, bool holds, const std::string& what) {
     verdicts_.Expect(check, group.dropped || holds, [&] {
@@ -233,11 +266,8 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
                           ", without ", what);
     });
   };
-  if (!group.dropped) fences_.OnEnded(era.group, era.era, logged_cut);
-  if (!group.branches.empty()) {
-    ReachMark("fork.era_ended");
-    expect(Check::kOneBranch, AreOnOneBranch(era, members), "a common branch of its forked logs");
-  }
+  if (!group.dropped) fences_.OnEnded(era.group, era.era, cut);
+  if (!group.restored.empty()) ReachMark("fork.era_ended");
   if (!absent.empty()) {
     expect(Check::kCut,
            IsMajorityOfSome(std::span(group.members).last(1),
@@ -251,17 +281,18 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
       return forgotten.contains(era) && forgotten.at(era).Holds(acked.dot);
     };
     if (acked.needs_quorum && std::ranges::none_of(members, has_forgotten)) return false;
-    return std::ranges::any_of(absent,
-                               [&](NodeId node) { return HoldsOrLost(node, era, acked.dot); });
+    const auto holds = [&](NodeId node) { return HoldsOrLost(node, era, acked.dot); };
+    return std::ranges::any_of(absent, holds) || std::ranges::any_of(group.restored, holds);
   };
   for (const Acked& acked : group.acked)
     expect(Check::kFate,
-           group.branches.Keeps(era.era, cut, acked.dot, group.logs) ||
-               StandsOnlyWithLost(era, acked.dot) || is_late(acked),
+           cut.Holds(acked.dot) || StandsOnlyWithLost(era, acked.dot) || is_late(acked),
            Show(acked.dot) + ", which was acknowledged");
   for (const auto& [node, one] : nodes_) {
     const auto promised = one.promised.find(era);
-    if (promised == one.promised.end() || one.lost || Contains(absent, node)) continue;
+    if (promised == one.promised.end() || one.lost || Contains(absent, node) ||
+        Contains(group.restored, node))
+      continue;
     expect(Check::kCut, cut.Covers(StillThere(era, promised->second)),
            absl::StrCat("all that n", node.value(),
                         " had reported holding: ", Render(promised->second)));
@@ -271,8 +302,9 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
     const bool made = log != group.logs.end() && last.seq.value() <= log->second.size();
     expect(Check::kCut, made, "any node having created " + Show(last));
   }
-  for (const auto& [key, writes] : group.writes) {
-    const Write* latest = Latest(writes, cut);
+  for (const KeyWrites& writes : group.writes) {
+    const std::string& key = writes.first;
+    const Write* latest = Latest(group, writes, cut);
     if (latest == nullptr) continue;
     const bool is_of_era = latest->dot != OriginAt{};
     if (is_of_era) merged.written.insert(key);
@@ -301,20 +333,14 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
     node.pending.push_back({seq, era, append.origin, written.Of(append.origin)});
     return;
   }
-  verdicts_.Expect(Check::kOneDot, append.first == Next(written.Of(append.origin)), [&] {
+  OriginSeq& end = node.ends[era][append.origin];
+  verdicts_.Expect(Check::kOneDot, append.first == Next(end), [&] {
     return absl::StrCat(Where(id, era), "writes ", Show({append.origin, append.first}), " after ",
-                        written.Of(append.origin).value());
+                        end.value());
   });
   OriginAt dot{append.origin, append.first};
   for (const OriginEntry& entry : append.entries) {
-    if (group.branches.IsAfterFork(dot) &&
-        !group.branches.IsAfterFork({dot.origin, written.Of(dot.origin)})) {
-      const std::uint64_t base = written.Of(dot.origin).value();
-      const Digest before = base == 0 ? Digest{} : group.logs[dot.origin][base - 1].chain;
-      group.branches.Follow(id, dot, ChainOf(before, dot.seq, entry), group.logs);
-    }
-    const OriginAt resolved = group.branches.Resolve(id, dot);
-    std::vector<Made>& log = group.logs[resolved.origin];
+    std::vector<Made>& log = group.logs[dot.origin];
     if (dot.seq.value() == log.size() + 1) {
       const NodeId maker = group.makers.try_emplace(append.origin, id).first->second;
       verdicts_.Expect(Check::kOneDot, maker == id, [&] {
@@ -325,19 +351,8 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
         return absl::StrCat(Where(id, era), "timestamps ", Show(dot), " ", entry.stamp.value(),
                             " after ", log.back().stamp.value());
       });
-      Make(append.era, group, resolved, entry);
-      if (log.back().is_copy) {
-        // Like the entries of a snapshot, copies pass the fence of a node that awaits a state. STEP-7 forbids it for other nodes.
-        VersionVector copied;
-        copied.Raise(dot.origin, dot.seq);
-        fences_.OnStateSent(era.group, era.era, copied);
-        const VersionVector held = group.branches.Resolve(id, written);
-        verdicts_.Expect(Check::kCopyIsFaithful,
-                         group.branches.IsCopy(era.era, entry, held, group.logs), [&] {
-                           return Where(id, era) + "republishes as " + Show(dot) +
-                                  " what is no entry of its branch";
-                         });
-      }
+      node.writing.emplace(era, dot.origin);
+      Make(id, append.era, group, dot, entry);
     } else {
       const bool known = dot.seq.value() >= 1 && dot.seq.value() <= log.size();
       const Made* made = known ? &log[dot.seq.value() - 1] : nullptr;
@@ -356,8 +371,9 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
                             "ms ahead of its cluster time");
       });
       LookForOldWrites(node, era, dot, entry);
+      if (made != nullptr && group.makers.at(dot.origin) == id) ReachMark("fork.branch_adopted");
     }
-    written.Raise(dot.origin, dot.seq);
+    written.Raise(dot.origin, end = dot.seq);
     dot.seq = Next(dot.seq);
   }
   node.pending.push_back({seq, era, append.origin, written.Of(append.origin)});
@@ -368,7 +384,7 @@ void Eras::LookForOldWrites(const Node& node, EraId era, OriginAt dot, const Ori
   const Group& group = groups_.at(era);
   EventualWrites writes;
   if (!group.expires || !node.date || !DecodeWrites(entry.payload.bytes(), writes)) return;
-  const Version version{era.era, entry.stamp.value(), dot.origin.value()};
+  const Version version{era.era, entry.stamp.value(), dot.origin.origin.value()};
   const std::uint64_t date_ms = MillisOf(*node.date);
   for (const EventualWrite& write : writes) {
     const auto known = group.writes.find(std::string(write.key));
@@ -381,30 +397,29 @@ void Eras::LookForOldWrites(const Node& node, EraId era, OriginAt dot, const Ori
   }
 }
 
-void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry& entry) {
+void Eras::Make(NodeId id, std::uint32_t era, Group& group, OriginAt dot,
+                const OriginEntry& entry) {
   std::vector<Made>& log = group.logs[dot.origin];
-  const bool is_copy = !group.branches.empty() && !logs_client_write_ && !entry.payload.empty();
   log.push_back({entry.stamp, entry.payload,
-                 ChainOf(log.empty() ? Digest{} : log.back().chain, dot.seq, entry), is_copy});
-  const bool has_forgotten_promises = group.branches.IsAfterFork(dot);
+                 ChainOf(log.empty() ? Digest{} : log.back().chain, dot.seq, entry)});
+  const bool is_restored = Contains(group.restored, id);
   const bool is_lost = IsLost(group.makers.at(dot.origin));  // it does not hear how the era goes on
-  verdicts_.Expect(
-      Check::kCollected, is_lost || has_forgotten_promises || entry.stamp > group.horizon, [&] {
-        return absl::StrCat(Show(dot), " has timestamp ", entry.stamp.value(),
-                            ", but tombstones were collected up to ", group.horizon.value());
-      });
+  verdicts_.Expect(Check::kCollected, is_lost || is_restored || entry.stamp > group.horizon, [&] {
+    return absl::StrCat(Show(dot), " has timestamp ", entry.stamp.value(),
+                        ", but tombstones were collected up to ", group.horizon.value());
+  });
   EventualWrites writes;
   const bool good = DecodeWrites(entry.payload.bytes(), writes);
   verdicts_.Expect(Check::kOneDot, good, [&] { return Show(dot) + " cannot be read"; });
-  const Version version{era, entry.stamp.value(), Branches::OriginOf(dot.origin).value()};
+  const Version version{era, entry.stamp.value(), dot.origin.origin.value()};
   const bool is_absent = Contains(group.latest_mode.absent, group.makers.at(dot.origin));
-  verdicts_.Expect(Check::kFate, is_lost || is_absent || !group.ended,
+  verdicts_.Expect(Check::kFate, is_lost || is_absent || is_restored || !group.ended,
                    [&] { return Show(dot) + " is created in an era that has ended"; });
   for (const EventualWrite& write : writes) {
     std::optional<std::string> value;
     group.expires = group.expires || write.expiry_ms != 0;
     if (write.value) value = std::string(*write.value);
-    if (value && !write.is_refresh && !is_copy) {
+    if (value && !write.is_refresh) {
       const auto put =
           group.puts.find({group.makers.at(dot.origin), std::string(write.key), *value});
       const bool refused = put != group.puts.end() && put->second.asked == 1 && put->second.refused;
@@ -414,8 +429,7 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
     }
     std::vector<Write>& writes_of_key = group.writes[std::string(write.key)];
     Write made{dot, version, std::move(value), write.replaced, write.expiry_ms};
-    made.is_copy = is_copy;
-    made.lists_seen = !write.seen.empty();
+    made.seen = write.seen;
     if (write.is_refresh) {
       made.refreshed = std::exchange(made.version, write.value_version);
       // The fault `disk.other_row` flips a value's last bit, and a refresh repeats what its replica has.
@@ -432,9 +446,11 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
       });
     }
     const auto before =
-        std::find_if(writes_of_key.rbegin(), writes_of_key.rend(),
-                     [&](const Write& earlier) { return earlier.dot.origin == dot.origin; });
-    const bool finds = is_copy || before == writes_of_key.rend() || Finds(group, made, *before);
+        std::find_if(writes_of_key.rbegin(), writes_of_key.rend(), [&](const Write& earlier) {
+          return is_restored ? earlier.dot.origin == dot.origin
+                             : earlier.dot.origin.origin == dot.origin.origin;
+        });
+    const bool finds = before == writes_of_key.rend() || Finds(group, made, *before);
     verdicts_.Expect(Check::kOneDot, finds, [&] {
       return absl::StrCat(Show(dot), " does not see ", Show(before->dot), " at ",
                           std::string(write.key));
@@ -449,7 +465,7 @@ bool Eras::Finds(const Group& group, const Write& write, const Write& other) {
 }
 
 // Entries from there on are on no disk: their numbers are free again.
-void Eras::GiveUp(Group& group, OriginId origin, OriginSeq from) {
+void Eras::GiveUp(Group& group, WriterId origin, OriginSeq from) {
   std::vector<Made>& log = group.logs[origin];
   if (log.size() < from.value()) return;
   ReachMark("era.entry_lost_unsynced");
@@ -471,8 +487,6 @@ void Eras::OnDurable(NodeId id, PersistSeq upto) {
       node.promised.erase(one.era);
       node.dropped.erase(one.era);
       node.skipped.erase(one.era);
-    } else if (one.is_adoption) {
-      node.durable[one.era] = WithSeq(node.durable[one.era], {one.origin, one.last});
     } else {
       node.durable[one.era].Raise(one.origin, one.last);
     }
@@ -485,20 +499,11 @@ void Eras::OnCrash(NodeId id, PersistSeq surviving) {
   Node& node = nodes_[id];
   node.pending.clear();
   node.asked.clear();
-  for (auto& [number, group] : groups_) {
+  for (const auto& [era, writer] : node.writing) {
+    Group& group = groups_.at(era);
     // An absentee writes on until it learns of the end, and later drops its logs.
-    const bool may_write = !group.ended || (IsAbsent(id, number) && !node.written[number].empty());
-    if (group.dropped || !may_write) continue;
-    const auto found = node.durable.find(number);
-    const VersionVector held = found == node.durable.end() ? VersionVector() : found->second;
-    for (const auto& [origin, maker] : group.makers) {
-      const OriginId logged = Branches::OriginOf(origin);
-      const auto fork = group.branches.forks().find(logged);
-      const bool is_written =
-          fork == group.branches.forks().end() ||
-          (origin != logged && fork->second.on_newer.contains(id) && !fork->second.has_yielded);
-      if (maker == id && is_written) GiveUp(group, origin, Next(held.Of(logged)));
-    }
+    if (group.dropped || (group.ended && node.written[era].empty())) continue;
+    GiveUp(group, writer, Next(node.durable[era].Of(writer)));
   }
   node.written = node.durable;
 }
@@ -526,15 +531,17 @@ void Eras::OnSaying(NodeId id, GroupId group, const EraGossip& gossip) {
 }
 
 void Eras::OnStateAsked(NodeId id, GroupId group) {
-  // Branches of equal length show as different rows before the fork is detected.
-  const EraId* const era = Latest(group);
-  const bool is_forked =
-      era != nullptr && !AreOnOneBranch(*era, groups_.at(*era).members.back().Members());
-  const bool was_absent = std::ranges::any_of(groups_, [&](const auto& one) {
-    return one.first.group == group && IsAbsent(id, one.first);
+  const bool may_have_missed = std::ranges::any_of(groups_, [&](const auto& one) {
+    if (one.first.group != group) return false;
+    const Node& node = nodes_[id];
+    const VersionVector sealed = one.second.coverage.sealed();
+    const bool lacks_sealed = !sealed.empty() && !(node.durable.contains(one.first) &&
+                                                   node.durable.at(one.first).Covers(sealed));
+    if (lacks_sealed) ever_lacked_.insert(group);
+    return IsAbsent(id, one.first) || WasRestored(id, one.first) || lacks_sealed;
   });
-  const bool due = was_absent || ever_spoiled_.contains(group) || ever_lacked_.contains(group) ||
-                   HasLostMap(id) || is_forked;
+  const bool due = may_have_missed || ever_spoiled_.contains(group) ||
+                   ever_lacked_.contains(group) || HasLostMap(id);
   verdicts_.Expect(Check::kMergeOfVector, due, [&] {
     return absl::StrCat(
         "n", id.value(), " g", group.value(),
@@ -548,7 +555,7 @@ bool Eras::IsSpoiled(NodeId id, GroupId group) const {
          (node != nodes_.end() && node->second.spoiled.contains(group));
 }
 
-OriginSeq Eras::HoldsUpTo(const Node& node, EraId era, OriginId origin) {
+OriginSeq Eras::HoldsUpTo(const Node& node, EraId era, WriterId origin) {
   const auto held = node.durable.find(era);
   if (held == node.durable.end()) return {};
   if (const auto skipped = node.skipped.find(era); skipped != node.skipped.end()) {
@@ -589,10 +596,7 @@ void Eras::OnMembers(GroupId number, const Configuration& now) {
 bool Eras::HoldsOrLost(NodeId id, EraId era, OriginAt dot) const {
   const auto node = nodes_.find(id);
   if (node == nodes_.end()) return false;
-  const OriginAt logged{Branches::OriginOf(dot.origin), dot.seq};
-  const bool holds = logged == dot && Holds(node->second, era, dot);
-  return node->second.wiped || holds || IsOnDiskOf(id, era, dot) ||
-         HeldBefore(node->second, era, logged);
+  return node->second.wiped || Holds(node->second, era, dot) || HeldBefore(node->second, era, dot);
 }
 
 bool Eras::AllHold(EraId era, OriginAt dot) const {
@@ -631,18 +635,12 @@ VersionVector Eras::StillThere(EraId era, const VersionVector& seen) const {
   const Group& group = groups_.at(era);
   for (const OriginAt& at : seen.origins()) {
     const auto maker = group.makers.find(at.origin);
-    OriginSeq most = at.seq;
-    if (maker != group.makers.end() && IsLost(maker->second)) {
-      most = {};
-      for (const NodeId member : group.members.back().Members()) {
-        const auto node = nodes_.find(member);
-        if (node != nodes_.end() && !node->second.lost)
-          most = std::max(most, HoldsUpTo(node->second, era, at.origin));
-      }
-    }
-    there.Raise(at.origin, std::min(at.seq, most));
+    const bool may_be_gone =
+        !group.restored.empty() || (maker != group.makers.end() && IsLost(maker->second));
+    there.Raise(at.origin,
+                may_be_gone ? std::min(at.seq, HeldByAnyMember(era, at.origin)) : at.seq);
   }
-  return group.branches.Common(there);
+  return there;
 }
 
 bool Eras::StandsOnlyWithLost(EraId era, OriginAt dot) const {

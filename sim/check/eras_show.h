@@ -11,7 +11,7 @@
 namespace quorate::sim {
 
 inline std::string Show(const OriginAt& dot) {
-  return absl::StrCat("entry ", dot.seq.value(), " of origin ", dot.origin.value());
+  return absl::StrCat("entry ", dot.seq.value(), " of origin ", Render(dot.origin));
 }
 
 inline std::string Show(const std::optional<std::string>& value) {

@@ -9,12 +9,6 @@ namespace {
 
 using enum Exemption::Kind;
 
-// What the writes of a namespace decide. Its Raft group is still checked.
-constexpr std::string_view kContentChecks =
-    "progress I-32 I-50 I-52 I-53 I-54 I-81 LIN-* SW-3 SW-4 SW-7 SW-9 SW-16 SW-17 SW-20 SW-20b "
-    "STUB-1 COUNT-1 CONFLICT-* LATE-* FALLBACK-* TOKEN-* FORK-* EXP-2 EXP-3 EXP-5 EXP-6 CONN-1 "
-    "CONN-2 CONN-3 CONN-4 CONN-5 CONN-6 CONN-7 CONN-8 WATCH-1 WATCH-2 WATCH-3 STEP-7 MEMBER-3 "
-    "REPAIR-2 REPAIR-3 RES-3 ALARM-2 OLD-7";
 // What each process owes on its own. To refuse and to stop is always right.
 constexpr std::string_view kClusterChecks =
     "all but I-47 I-56 SCAN-1 BOOT-1 BOOT-3 OLD-2 STORE-* ANSWER-1 ANSWER-2 CODEC-1 EXCUSE-1 "
@@ -26,12 +20,6 @@ constexpr std::string_view kOldClusterChecks =
 
 // tools/lib/invariants_page.py copies this table into docs/reference/invariants.md.
 constexpr Exemption kExemptions[] = {
-    {kLoss, "fork-start", "namespace", kContentChecks,
-     "Compaction has hidden the start of a fork. Writes of one branch can be lost although they "
-     "were replicated, or the replicas never converge."},
-    {kLoss, "old-origins", "namespace", kContentChecks,
-     "A restored disk lacks eventual entries, and no repair is promised: their era has ended or is "
-     "fenced, the node has forked in it before, or the run has late writes or damage."},
     {kLoss, "unheard-copy", "cluster", kOldClusterChecks,
      "The first peer that a restored node met had not heard it since the copy."},
     {kLoss, "most-disks-old", "cluster", kOldClusterChecks,
@@ -59,17 +47,13 @@ constexpr Exemption kExemptions[] = {
     {kFault, "unnoticed-loss", "cluster", kClusterChecks,
      "A lying sync, or an image that is damaged or older than cluster version 7, lost synced "
      "data."},
-    {kRule, "forked-log", "a namespace, until the era of a restore ends", "LAG-1 LIVE-15 RES-5",
-     "They count entries, and a sequence number may name two."},
-    {kRule, "forked-vector", "the same", "STEP-3 STEP-5 STEP-6 STEP-9 STUB-1 CONFLICT-*",
-     "Only their rules that compare vectors or versions, which a repair changes."},
-    {kRule, "forked-token", "entries after a fork", "TOKEN-* SW-9 LATE-4",
-     "A token names no branch. FORK-1 to FORK-3 and the final rows check these entries."},
-    {kRule, "republished-write", "copies that a fork repair makes", "SW-3 CONN-8",
-     "A node without a state republishes behind its fence, and a copy does not name its original."},
+    {kRule, "restored-node", "the entries of a node, in the eras in which it was restored",
+     "SW-3 SW-17 STEP-5 MEMBER-3",
+     "It has forgotten its promises and its fence, and perhaps its removal. SW-16 and LATE-3 check "
+     "the rows and the verdicts that follow."},
     {kRule, "only-copy", "eventual writes that a lost or restored disk held", "SW-7 MEMBER-3",
      "A write has only the copies that its client asked for. A quorum write may become late."},
-    {kRule, "resubmitted-write", "late writes after a fork or log damage", "LATE-1",
+    {kRule, "resubmitted-write", "late writes after a restore or log damage", "LATE-1",
      "Their holder cannot tell what was decided. LATE-2 still checks each verdict."},
     {kRule, "damaged-late-write", "late writes in a damaged log", "LATE-3 LATE-4",
      "They may have one copy. The node must report the loss, unless another absentee holds them."},
@@ -97,7 +81,7 @@ constexpr Exemption kExemptions[] = {
      "This takes the node's word, because the timer runs on its view of the leader."},
     {kRule, "readable-entries", "a damaged segment file", "REPAIR-2",
      "The real recovery says which entries are readable. STORE-2 checks the recovered rows."},
-    {kRule, "no-revival", "runs with damage, a fork or a lying sync; new members", "OLD-7",
+    {kRule, "no-revival", "runs with damage, old origin logs or a lying sync; new members", "OLD-7",
      "Each can stop a namespace by itself, and no node believes a member without the cluster's "
      "ID."},
     {kRule, "unrecorded-writes", "runs in which programs write", "LIN-4 LIN-5 CONN-*",
@@ -143,9 +127,9 @@ std::string_view LossNamedIn(std::string_view excuse) {
   return !named.empty() && named.front()->kind == kLoss ? named.front()->name : "";
 }
 
-void Exemptions::Grant(Exempt id, GroupId group, std::string_view why, std::uint32_t last_era) {
+void Exemptions::Grant(Exempt id, GroupId group, std::string_view why) {
   const Exemption& exemption = ExemptionOf(id);
-  granted_.push_back({id, group, last_era, ChecksOf(exemption)});
+  granted_.push_back({id, group, ChecksOf(exemption)});
   if (is_record_void_ || exemption.kind == kRule) return;
   is_record_void_ = exemption.checks.starts_with(kAllBut);
   excuse_.append(excuse_.empty() ? "" : "; ").append(why);
@@ -154,20 +138,20 @@ void Exemptions::Grant(Exempt id, GroupId group, std::string_view why, std::uint
   excuse_.append(exemption.name).append(")");
 }
 
-bool Exemptions::Has(Exempt id, GroupId group, std::uint32_t era) const {
-  return std::ranges::any_of(
-      granted_, [&](const Granted& one) { return one.id == id && one.Covers(group, era); });
+bool Exemptions::Has(Exempt id, GroupId group) const {
+  return std::ranges::any_of(granted_,
+                             [&](const Granted& one) { return one.id == id && one.Covers(group); });
 }
 
-bool Exemptions::Suspends(Check check, GroupId group, std::uint32_t era) const {
+bool Exemptions::Suspends(Check check, GroupId group) const {
   return std::ranges::any_of(granted_, [&](const Granted& one) {
-    return one.checks.test(static_cast<std::size_t>(check)) && one.Covers(group, era);
+    return one.checks.test(static_cast<std::size_t>(check)) && one.Covers(group);
   });
 }
 
 bool Exemptions::LeavesOut(GroupId group) const {
   return std::ranges::any_of(granted_, [&](const Granted& one) {
-    return one.Covers(group, 0) && ExemptionOf(one.id).checks.starts_with("progress");
+    return one.Covers(group) && ExemptionOf(one.id).checks.starts_with("progress");
   });
 }
 

@@ -17,8 +17,6 @@ namespace quorate::sim {
 
 // The first rows of the table, in its order. The others are conditions within single checks.
 enum class Exempt : std::uint8_t {
-  kForkStart,
-  kOldOrigins,
   kUnheardCopy,
   kMostDisksOld,
   kDamagedLastRecord,
@@ -31,7 +29,6 @@ enum class Exempt : std::uint8_t {
   kLostQuorum,
   kLastCopy,
   kUnnoticedLoss,
-  kForkedLog,
 };
 
 struct Exemption {
@@ -62,12 +59,12 @@ std::string_view LossNamedIn(std::string_view excuse);
 
 class Exemptions {
  public:
-  // To one namespace up to that era, or to kEveryGroup. `why` joins the excuse, unless an earlier grant has ended the record.
-  void Grant(Exempt id, GroupId group, std::string_view why, std::uint32_t last_era = UINT32_MAX);
+  // To one namespace, or to kEveryGroup. `why` joins the excuse, unless an earlier grant has ended the record.
+  void Grant(Exempt id, GroupId group, std::string_view why);
 
   // In these three, kEveryGroup means any namespace.
-  bool Has(Exempt id, GroupId group, std::uint32_t era = 0) const;
-  bool Suspends(Check check, GroupId group, std::uint32_t era = 0) const;
+  bool Has(Exempt id, GroupId group) const;
+  bool Suspends(Check check, GroupId group) const;
   bool LeavesOut(GroupId group) const;
   // Nodes may contradict what they have promised, in any group, so the checkers keep no ghost state any more.
   bool is_record_void() const { return is_record_void_; }
@@ -76,13 +73,12 @@ class Exemptions {
 
  private:
   struct Granted {
-    bool Covers(GroupId other, std::uint32_t era) const {
-      return (group == other || group == kEveryGroup || other == kEveryGroup) && era <= last_era;
+    bool Covers(GroupId other) const {
+      return group == other || group == kEveryGroup || other == kEveryGroup;
     }
 
     Exempt id;
     GroupId group;
-    std::uint32_t last_era;
     CheckSet checks;
   };
 

@@ -78,10 +78,15 @@ void FallbackCheck::OnCrash(NodeId node, PersistSeq surviving) {
   }
 }
 
-void FallbackCheck::OnRestored(EraId era, OriginAt last) {
+void FallbackCheck::OnRestored(NodeId node, GroupId group,
+                               const std::vector<RecoveredOrigin>& kept) {
   for (Log& log : logs_) {
-    if (log.era != era || log.origin != last.origin) continue;
-    for (; log.entries.size() > last.seq.value(); log.entries.pop_back())
+    if (log.node != node || log.era.group != group) continue;
+    const auto copy = std::ranges::find_if(kept, [&](const RecoveredOrigin& one) {
+      return one.era == log.era.era && one.origin == log.origin;
+    });
+    const std::uint64_t last = copy == kept.end() ? 0 : copy->last.seq.value();
+    for (; log.entries.size() > last; log.entries.pop_back())
       log.forgotten.push_back(log.entries.back());
   }
 }
@@ -99,14 +104,20 @@ std::pair<FallbackCheck::Log*, OriginSeq> FallbackCheck::NamedBy(NodeId node, Gr
   return {};
 }
 
-const FallbackCheck::Write* FallbackCheck::InOverlay(const Log* log, OriginSeq last,
+// The overlay also has the logs of the node's earlier boots.
+const FallbackCheck::Write* FallbackCheck::InOverlay(const Log* newest, OriginSeq last,
                                                      const std::string& key, Index applied,
-                                                     const ReferenceModel& model) {
-  if (log == nullptr) return nullptr;
-  const OriginSeq decided = model.late().CursorAt(log->era.era, log->origin, applied);
-  for (std::uint64_t seq = last.value(); seq > decided.value(); --seq) {
-    const auto& writes = log->entries[seq - 1].writes;
-    if (const auto write = writes.find(key); write != writes.end()) return &write->second;
+                                                     const ReferenceModel& model) const {
+  if (newest == nullptr) return nullptr;
+  for (auto log = logs_.rbegin(); log != logs_.rend(); ++log) {
+    if (log->era != newest->era || log->node != newest->node || log->origin > newest->origin)
+      continue;
+    const OriginSeq decided = model.late().CursorAt(log->era.era, log->origin, applied);
+    for (std::uint64_t seq = &*log == newest ? last.value() : log->entries.size();
+         seq > decided.value(); --seq) {
+      const auto& writes = log->entries[seq - 1].writes;
+      if (const auto write = writes.find(key); write != writes.end()) return &write->second;
+    }
   }
   return nullptr;
 }
@@ -131,7 +142,6 @@ void FallbackCheck::OnReply(NodeId node, GroupId group, RequestKind kind, const 
   if (log == nullptr || !writes) return;
   Logged& logged = log->entries[seq.value() - 1];
   logged.acknowledged_at = std::max<std::uint64_t>(verdicts_.event(), 1);
-  if (!log->forgotten.empty()) return;
   for (const auto& one : logged.writes) {
     const Write* const before =
         InOverlay(log, OriginSeq(seq.value() - 1), one.first, outcome.serial, model);
@@ -172,7 +182,6 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   const Index applied = result.outcome.serial;
   if (applied < model.horizon() || applied > model.applied()) return;
   const auto [log, seq] = NamedBy(submitted.node, submitted.group, result.outcome);
-  if (log != nullptr && !log->forgotten.empty()) return;
   const Txn txn = DecodedTxn(submitted.request.txn);
   const ModelRows rows = model.RowsFor(txn, applied);
   for (const ReplyRow& row : RowsSeenBy(txn, std::get<TxnResult>(result.body))) {

@@ -28,7 +28,7 @@ class FallbackCheck {
   };
   struct Log {
     EraId era;
-    OriginId origin;
+    WriterId origin;
     NodeId node;
     std::vector<Logged> entries = {};
     // By an old copy of the disk. A sequence number then names several entries, so a cursor does not tell what the overlay holds.
@@ -43,7 +43,7 @@ class FallbackCheck {
   void OnDurable(NodeId node, PersistSeq upto);
   void OnCrash(NodeId node, PersistSeq surviving);
   // The log now ends with this entry.
-  void OnRestored(EraId era, OriginAt last);
+  void OnRestored(NodeId node, GroupId group, const std::vector<RecoveredOrigin>& kept);
   // The engine has served a batch by fallback.
   void OnReply(NodeId node, GroupId group, RequestKind kind, const Outcome& outcome,
                const ReferenceModel& model);
@@ -59,8 +59,8 @@ class FallbackCheck {
   // The node's log that the token names, and the entry; nullptr: there is none.
   std::pair<Log*, OriginSeq> NamedBy(NodeId node, GroupId group, const Outcome& outcome);
   // The last write of the key up to `last` that has no verdict at `applied`.
-  static const Write* InOverlay(const Log* log, OriginSeq last, const std::string& key,
-                                Index applied, const ReferenceModel& model);
+  const Write* InOverlay(const Log* newest, OriginSeq last, const std::string& key, Index applied,
+                         const ReferenceModel& model) const;
   void CheckRead(const SubmittedRequest& submitted, const service::Result& result,
                  const ReferenceModel& model);
 

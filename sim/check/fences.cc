@@ -17,7 +17,7 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
   }
   if (mode.phase != Phase::kFenced && mode.phase != Phase::kDraining) return;
   Attempt& attempt =
-      era.attempts.try_emplace(mode.fence, Attempt{mode.epoch, {}, {}, mode.absent}).first->second;
+      era.attempts.try_emplace(mode.fence, Attempt{mode.epoch, {}, mode.absent}).first->second;
   if (mode.phase != Phase::kDraining || attempt.cut) return;
   attempt.cut = mode.cut;
   std::size_t bound = 0;
@@ -26,11 +26,12 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
     const Word& word = one.second;
     if (word.fence != mode.fence || Contains(mode.absent, member)) continue;
     ++bound;
-    verdicts_.Expect(Check::kFence, mode.cut.Covers(word.held), [&] {
-      return absl::StrCat("g", number.value(), ": the cut after the fence at ", mode.fence.value(),
-                          " is ", Render(mode.cut), ", n", member.value(), " held ",
-                          Render(word.held));
-    });
+    verdicts_.Expect(Check::kFence, Contains(era.restored, member) || mode.cut.Covers(word.held),
+                     [&] {
+                       return absl::StrCat("g", number.value(), ": the cut after the fence at ",
+                                           mode.fence.value(), " is ", Render(mode.cut), ", n",
+                                           member.value(), " held ", Render(word.held));
+                     });
   }
   verdicts_.Expect(Check::kFence, bound + mode.absent.size() >= era.needed, [&] {
     return absl::StrCat("g", number.value(), ": a cut is made when ", bound, " of ", era.members,
@@ -41,17 +42,16 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
 void Fences::OnSaid(NodeId node, GroupId number, std::uint32_t of, const EraHave& said) {
   Switches& era = eras_[{number, of}];
   Word& word = era.words[node];
-  if (said.fence > word.fence) word = {said.fence, said.have, std::nullopt};
+  if (said.fence > word.fence) word = {said.fence, said.have, {}};
   if (word.fence == Index()) return;
-  // The cut cannot have a branch that the node has given up since. FORK-1 checks its writes.
-  if (said.fence == word.fence && said.adoptions > 0) word.held.Meet(said.have);
-  if (said.still && said.fence == word.fence) word.still = said.have;
+  if (said.still && said.fence == word.fence && std::ranges::count(word.still, said.have) == 0)
+    word.still.push_back(said.have);
   const auto attempt = era.attempts.find(word.fence);
-  if (attempt == era.attempts.end() || Contains(attempt->second.absent, node)) return;
+  if (attempt == era.attempts.end() || Contains(attempt->second.absent, node) ||
+      Contains(era.restored, node))
+    return;
   VersionVector may = word.held;
   may.Join(era.states);
-  may.Join(attempt->second.told);
-  if (said.fence == word.fence) attempt->second.told.Join(said.have);
   if (era.epochs[node] > attempt->second.epoch) return;
   if (attempt->second.cut) may.Join(*attempt->second.cut);
   verdicts_.Expect(Check::kFence, may.Covers(said.have), [&] {
@@ -59,6 +59,10 @@ void Fences::OnSaid(NodeId node, GroupId number, std::uint32_t of, const EraHave
                         Render(said.have), ", but may hold nothing beyond ", Render(may),
                         " since the fence at ", word.fence.value());
   });
+}
+
+void Fences::OnRestored(NodeId node, GroupId group, std::uint32_t era) {
+  Insert(eras_[{group, era}].restored, node);
 }
 
 void Fences::OnStateSent(GroupId group, std::uint32_t era, const VersionVector& merged) {
@@ -72,7 +76,8 @@ void Fences::OnEnded(GroupId number, std::uint32_t of, const VersionVector& cut)
   const Index fence = era.attempts.rbegin()->first;
   const NodeSet& absent = era.attempts.rbegin()->second.absent;
   const auto still = std::count_if(era.words.begin(), era.words.end(), [&](const auto& one) {
-    return one.second.fence == fence && one.second.still == cut && !Contains(absent, one.first);
+    return one.second.fence == fence && std::ranges::count(one.second.still, cut) > 0 &&
+           !Contains(absent, one.first);
   });
   verdicts_.Expect(
       Check::kFence, static_cast<std::size_t>(still) + absent.size() >= era.needed, [&] {

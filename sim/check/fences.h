@@ -31,25 +31,27 @@ class Fences {
   void OnSaid(NodeId node, GroupId group, std::uint32_t era, const EraHave& said);
   // So has a state that stands for these entries.
   void OnStateSent(GroupId group, std::uint32_t era, const VersionVector& merged);
+  // The node has forgotten its reports.
+  void OnRestored(NodeId node, GroupId group, std::uint32_t era);
   void OnEnded(GroupId group, std::uint32_t era, const VersionVector& cut);
 
  private:
   struct Word {
-    Index fence;                         // 0: none yet
-    VersionVector held;                  // when it was first given
-    std::optional<VersionVector> still;  // merged, it said last
+    Index fence;                       // 0: none yet
+    VersionVector held;                // when it was first given
+    std::vector<VersionVector> still;  // each that it has reported as merged
   };
   struct Attempt {
     std::uint32_t epoch = 0;
     std::optional<VersionVector> cut;
-    VersionVector told;  // to be held, by who is bound
-    NodeSet absent;      // they are not bound, and their reports do not count
+    NodeSet absent;  // they are not bound, and their reports do not count
   };
   struct Switches {  // of one era
     std::map<NodeId, Word> words;
     std::map<NodeId, std::uint32_t> epochs;  // the latest that each node has come to
     std::map<Index, Attempt> attempts;       // by fence
     VersionVector states;                    // that were sent
+    NodeSet restored;
     std::uint64_t members_epoch = 0;  // of the latest configuration that some node has come to
     std::size_t members = 0;
     std::size_t needed = 0;  // so many of them have to give their word

@@ -246,14 +246,12 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kLagIsTrue, "LAG-1",
      "the lag and the missing entries that a node reports lie between what a member really lacks "
      "and what it lacked when news of it last arrived"},
-    {Check::kBranchIsKept, "FORK-1",
-     "a node gives up a branch of a forked log only once its writes are republished, in order; the "
-     "restored node's are later than the other branch"},
-    {Check::kCopyIsFaithful, "FORK-2",
-     "a repair republishes only entries after the fork, with their writes, and with their "
-     "timestamps unless those must move past the other branch"},
-    {Check::kOneBranch, "FORK-3",
-     "all members are on one branch when an era ends, and soon after the cluster is healed"},
+    {Check::kNoFork, "FORK-1", "no origin log forks, although nodes return with old disks"},
+    {Check::kOnlySealedLogGoes, "FORK-2",
+     "a node deletes an origin log only once all of it is sealed, and continues it only from what "
+     "its state holds"},
+    {Check::kLogsConverge, "FORK-3",
+     "soon after a restore and the healing, the members have one unsealed log of each origin"},
 
     // ## Key expiry
     {Check::kTimestampAllowsForDelay, "TIME-1",
@@ -379,9 +377,9 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kEventualRules, "STEP-6",
      "an eventual replica's clock is past all its entries, its reads never go back, and a quorum "
      "read rests on reports that were requested after it arrived"},
-    {Check::kForkRules, "STEP-7",
-     "a node notices a fork that a peer shows it, and then keeps that log and holds back whatever "
-     "relies on one branch"},
+    {Check::kSealRules, "STEP-7",
+     "from cluster version 7 on, a boot writes only to its own log, only superseded logs are "
+     "sealed, and only covered entries are compacted"},
     {Check::kRepairRules, "STEP-8",
      "replies to a repair are true, a node gives up an entry only on the replies of enough "
      "members, and a rebuild destroys nothing before it has succeeded"},
@@ -438,7 +436,7 @@ constexpr CheckRow kCheckRows[] = {
      "a node that serves an eventual namespace without a quorum reports that it is ready for "
      "eventual clients"},
     {Check::kAlarmIsRaised, "ALARM-1",
-     "a node raises an alarm in time if its state is lost, has diverged or has a forked log, if "
+     "a node raises an alarm in time if its state is lost or has diverged, if "
      "its log or state store hangs, if it has no leader or is recovering from an old disk, or if "
      "it refuses eventual writes for its timestamps or its unreplicated entries"},
     {Check::kAlarmHasCause, "ALARM-2",

@@ -28,24 +28,23 @@ class LagCheck::Ledger {
     }
   }
 
-  void OnStep(const Replica& replica, const Input& input, Now now) {
+  void OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras) {
     for (const Effect& effect : replica.last_effects()) {
       const auto* const persist = std::get_if<Persist>(&effect);
       if (persist == nullptr) continue;
-      for (const LogRecord& record : persist->records) OnRecord(replica.self(), record);
+      for (const LogRecord& record : persist->records) OnRecord(replica.self(), record, eras);
     }
     if (eras_.empty()) return;
     Process& process = processes_[replica.self()];
     process.relays = replica.cluster_version() >= kClusterVersion6;
     if (const auto* const frame = std::get_if<FrameReceived>(&input))
-      OnFrame(replica, *frame, now.mono);
+      OnFrame(replica, *frame, now.mono, eras);
     for (const GroupId group : replica.touched()) FollowMembers(replica, group);
     if (now.mono < process.check_at) return;
     process.check_at = now.mono + replica.options().heartbeat;
     for (const auto& one : replica.groups()) {
       Truth* const era = FollowMembers(replica, one.first);
-      if (era != nullptr && !IsForked(one.first, replica.era(one.first)->era()))
-        CheckFigures(replica, one.first, *era, now);
+      if (era != nullptr) CheckFigures(replica, one.first, *era, now, eras);
     }
   }
 
@@ -55,14 +54,13 @@ class LagCheck::Ledger {
   struct Member {
     VersionVector written = {};  // ever, so it holds no more
     // In this boot:
-    std::map<OriginId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
+    std::map<WriterId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
     NodeSet listens_to = {};
     Holdings heard = {};
-    std::map<NodeId, LinkSession> tips_over = {};  // the last link that brought them
-    std::map<NodeId, Holdings> owed = {};          // what each peer had heard at this boot
+    std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
   };
   struct Truth {
-    std::map<OriginId, std::vector<Stamp>> stamps;
+    std::map<WriterId, std::vector<Stamp>> stamps;
     std::map<NodeId, Member> members;
   };
   struct Process {
@@ -78,10 +76,6 @@ class LagCheck::Ledger {
     Duration max_time = {};
   };
 
-  bool IsForked(GroupId group, std::uint32_t era) const {
-    return verdicts_.exemptions().Suspends(Check::kLagIsTrue, group, era);
-  }
-
   // A node need not remember what it has heard under other members. Returns the era that it is in, if any.
   Truth* FollowMembers(const Replica& replica, GroupId group) {
     const Raft* const raft = replica.group(group);
@@ -96,17 +90,26 @@ class LagCheck::Ledger {
       Member& self = it->second.members[replica.self()];
       if (std::exchange(self.listens_to, members) == members) continue;
       self.heard.clear();
-      self.tips_over.clear();
       for (auto& other : it->second.members) other.second.owed.erase(replica.self());
     }
     return found;
   }
 
-  void OnRecord(NodeId node, const LogRecord& record) {
+  void OnRecord(NodeId node, const LogRecord& record, const Eras& eras) {
+    const auto on_start = [&](const auto* one) {  // a snapshot stands for the sealed logs
+      if (one == nullptr) return;
+      for (auto& [id, era] : eras_) {
+        if (id.first != one->group) continue;
+        const VersionVector sealed = eras.SealedAt({id.first, id.second}, one->start.entry.index);
+        if (!sealed.empty()) era.members[node].written.Join(sealed);
+      }
+    };
+    on_start(std::get_if<ResetLog>(&record));
+    on_start(std::get_if<DropPrefix>(&record));
     if (const auto* const drop = std::get_if<DropOriginPrefix>(&record))
       eras_[{drop->group, drop->era}].members[node].written.Raise(drop->origin, drop->upto.seq);
     const auto* const append = std::get_if<AppendOrigin>(&record);
-    if (append == nullptr || IsForked(append->group, append->era)) return;
+    if (append == nullptr) return;
     Truth& era = eras_[{append->group, append->era}];
     std::vector<Stamp>& stamps = era.stamps[append->origin];
     std::size_t last = append->first.value() - 1;
@@ -119,7 +122,7 @@ class LagCheck::Ledger {
     run.second = OriginSeq(last);
   }
 
-  void OnFrame(const Replica& replica, const FrameReceived& frame, MonoTime now) {
+  void OnFrame(const Replica& replica, const FrameReceived& frame, MonoTime now, const Eras& eras) {
     if (frame.session == LinkSession() || frame.session != replica.peers().SessionOf(frame.from))
       return;
     processes_[replica.self()].heard_at[frame.from] = now;
@@ -129,12 +132,14 @@ class LagCheck::Ledger {
       if (have == nullptr) continue;
       Truth& era = eras_[{message.group, gossip->era}];
       const Raft* const raft = replica.group(message.group);
-      OnHave(era, replica.self(), frame, *have, raft == nullptr ? ModeState() : raft->mode());
+      OnHave(era, replica.self(), frame, *have,
+             eras.Expand({message.group, gossip->era}, have->have),
+             raft == nullptr ? ModeState() : raft->mode());
     }
   }
 
   static void OnHave(Truth& era, NodeId node, const FrameReceived& frame, const EraHave& message,
-                     const ModeState& mode) {
+                     const VersionVector& have, const ModeState& mode) {
     const NodeId from = frame.from;
     for (auto& other : era.members) {
       if (const auto owed = other.second.owed.find(node); owed != other.second.owed.end())
@@ -143,20 +148,17 @@ class LagCheck::Ledger {
     Member& member = era.members[node];
     if (!Contains(member.listens_to, from)) return;
     // A fenced node ignores the reports of absentees.
-    if (mode.fence != Index() && Contains(mode.absent, from))
-      return member.heard[from].Meet(message.have);
-    // Until a link has brought tips, its reports may be of another branch, and need not be believed.
-    if (!message.tips.empty()) member.tips_over[from] = frame.session;
-    if (member.tips_over[from] != frame.session) return member.heard[from].Meet(message.have);
-    member.heard[from] = message.have;
+    if (mode.fence != Index() && Contains(mode.absent, from)) return member.heard[from].Meet(have);
+    member.heard[from] = have;
     if (message.tips.empty()) return;
     for (auto [third, held] : member.owed[from]) {
-      held.Meet(message.have);
+      held.Meet(have);
       if (third != node && Contains(member.listens_to, third)) member.heard.emplace(third, held);
     }
   }
 
-  static Bounds BoundsOf(Truth& era, NodeId node, NodeId member, WallTime date) {
+  static Bounds BoundsOf(Truth& era, NodeId node, NodeId member, WallTime date,
+                         const VersionVector& sealed) {
     Member& observer = era.members[node];
     Bounds bounds;
     for (const auto& one : era.stamps) {
@@ -165,7 +167,8 @@ class LagCheck::Ledger {
       };
       const auto [first, last] = observer.appended[one.first];
       const OriginSeq held = era.members[member].written.Of(one.first);
-      if (held < last) {
+      // Of a sealed log, a node keeps only the end.
+      if (held < last && sealed.Of(one.first) == OriginSeq()) {
         bounds.min_entries += last.value() - held.value();
         const OriginSeq before = std::max(held, OriginSeq(first.value() - 1));
         bounds.min_time = std::max(bounds.min_time, age_after(before));
@@ -186,7 +189,10 @@ class LagCheck::Ledger {
     return bounds;
   }
 
-  void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now) {
+  void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now, const Eras& eras) {
+    const Raft& raft = *replica.group(group);
+    const VersionVector sealed = eras.SealedAt(
+        {group, raft.mode().era}, std::max(raft.applied(), raft.log().start().entry.index));
     const EraFigures figures = replica.Figures(now, group).value_or(EraFigures());
     const auto expect = [&](auto shown, auto min, auto max, const char* what, NodeId member) {
       verdicts_.Expect(Check::kLagIsTrue, min <= shown && shown <= max, [&] {
@@ -199,7 +205,8 @@ class LagCheck::Ledger {
     Duration worst{};
     Duration silence{};
     for (const MemberLag& lag : figures.members) {
-      const Bounds bounds = BoundsOf(era, replica.self(), lag.member, replica.clock().DateAt(now));
+      const Bounds bounds =
+          BoundsOf(era, replica.self(), lag.member, replica.clock().DateAt(now), sealed);
       expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
              lag.member);
       expect(lag.time.ns, bounds.min_time.ns, bounds.max_time.ns, " ns of lag for ", lag.member);
@@ -224,8 +231,8 @@ LagCheck::~LagCheck() = default;
 
 void LagCheck::OnBoot(const Recovered& recovered, MonoTime now) { ledger_->OnBoot(recovered, now); }
 
-void LagCheck::OnStep(const Replica& replica, const Input& input, Now now) {
-  ledger_->OnStep(replica, input, now);
+void LagCheck::OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras) {
+  ledger_->OnStep(replica, input, now, eras);
 }
 
 }  // namespace quorate::sim

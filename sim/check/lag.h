@@ -2,13 +2,13 @@
 //
 // Model: a node cannot know more than has reached it, so each figure has two bounds. It is at least what the member really lacks
 //   of this node's entries. It is at most what the member lacked when news of it last arrived, directly or through a peer.
-//   It does not know the branches of a forked log, so it leaves out an era in which a disk was restored.
 // Reported id: LAG-1.
 #pragma once
 #include <memory>
 
 #include "engine/input.h"
 #include "engine/record.h"
+#include "sim/check/eras.h"
 #include "sim/check/violation.h"
 
 namespace quorate {
@@ -23,7 +23,7 @@ class LagCheck {
   ~LagCheck();
 
   void OnBoot(const Recovered& recovered, MonoTime now);
-  void OnStep(const Replica& replica, const Input& input, Now now);
+  void OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras);
 
  private:
   class Ledger;

@@ -13,27 +13,10 @@ std::string NameOfLate(EraId era, OriginAt dot) {
   return absl::StrCat(Show(dot), " of era ", era.era, " of g", era.group.value());
 }
 
-// A fork repair republishes an entry under another name.
-bool HasSameWrites(const Payload& a, const Payload& b) {
-  EventualWrites first;
-  EventualWrites second;
-  return DecodeWrites(a.bytes(), first) && DecodeWrites(b.bytes(), second) &&
-         std::ranges::equal(first, second, {}, KeyWriteOf, KeyWriteOf);
-}
-
-bool IsRestoredLog(const FallbackCheck& fallback, EraId era, OriginId origin) {
+bool IsRestoredLog(const FallbackCheck& fallback, EraId era, WriterId origin) {
   return std::ranges::any_of(fallback.logs(), [&](const FallbackCheck::Log& log) {
     return log.era == era && log.origin == origin && !log.forgotten.empty();
   });
-}
-
-// Whether the node's log up to `last` has the entry. After a fork, its number may name an entry of the other branch, and the node
-// may hold it as a copy under another origin.
-bool IsInPrefix(const Eras& eras, NodeId node, EraId era, OriginAt last, const Eras::Owed& owed) {
-  const Branches* const branches = eras.BranchesOf(era);
-  if (branches != nullptr && branches->IsAfterFork(owed.dot))
-    return eras.PrefixKeeps(node, era, last, owed);
-  return owed.dot.origin == last.origin && owed.dot.seq <= last.seq;
 }
 
 std::string RenderLate(const LateModel::Summary& summary) {
@@ -56,17 +39,25 @@ const LateWriteCheck::Group* LateWriteCheck::Find(GroupId group) const {
 
 void LateWriteCheck::OnCommitted(GroupId group, const ReferenceModel& model) {
   const std::vector<LateModel::Event>& events = model.late().events();
-  if (events.empty()) return;
+  if (events.empty() && !restored_groups_.contains(group)) return;
   Group& known = groups_[group];
   known.model = &model;
   while (known.events < events.size()) CheckEvent(group, events[known.events++]);
+}
+
+void LateWriteCheck::OnRestored(NodeId node, GroupId group,
+                                const std::vector<RecoveredOrigin>& logs,
+                                const ReferenceModel* model) {
+  restored_.insert(node);
+  restored_groups_.insert(group);
+  fallback_.OnRestored(node, group, logs);
+  if (model != nullptr) OnCommitted(group, *model);
 }
 
 void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
   using enum LateModel::Event::Kind;
   Group& group = groups_.at(id);
   const EraId era{id, event.era};
-  group.eras.insert(event.era);
   if (event.kind == kAllowed) eras_.OnFallbackAllowed(era);
   if (group.is_dropped) return;
   if (event.kind == kSettled)
@@ -83,9 +74,9 @@ void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
   const bool is_new =
       group.decided.try_emplace({event.era, event.dot.origin, event.entry.stamp}, event.index)
           .second;
-  const Branches* const branches = eras_.BranchesOf(era);
-  if ((branches != nullptr && !branches->empty()) || !damaged_.empty()) return;
-  if (IsRestoredLog(fallback_, era, event.dot.origin)) return;
+  if (!damaged_.empty() || IsRestoredLog(fallback_, era, event.dot.origin)) return;
+  // Each restored node that holds it submits it under a cursor of its own.
+  if (!is_new && event.node != NodeId() && restored_.contains(event.node)) return;
   const Index before(event.index.value() - 1);
   expect(
       is_new && event.dot.seq > group.model->late().CursorAt(event.era, event.dot.origin, before),
@@ -107,13 +98,7 @@ void LateWriteCheck::CheckGap(GroupId id, const LateModel::Event& event) {
   const EraId era{id, event.era};
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (VerdictOf(era, owed)) continue;
-    bool is_skipped = owed.dot.origin == event.dot.origin && owed.dot.seq <= event.dot.seq;
-    // After a fork repair, the holder has only the republished copy.
-    const Branches* const branches = eras_.BranchesOf(era);
-    if (branches != nullptr && branches->IsAfterFork(owed.dot)) {
-      for (OriginSeq seq(1); seq <= event.dot.seq; seq = Next(seq))
-        is_skipped |= eras_.WasCreated(era, {event.dot.origin, seq}, owed.entry);
-    }
+    const bool is_skipped = owed.dot.origin == event.dot.origin && owed.dot.seq <= event.dot.seq;
     if (!is_skipped) continue;
     const auto is_excused = [this](NodeId node) { return IsGone(node) || damaged_.contains(node); };
     // Otherwise it stays owed, and a holder has to submit it.
@@ -139,23 +124,17 @@ std::vector<Eras::Owed> LateWriteCheck::AcknowledgedIn(EraId era) const {
 std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entry) const {
   const Group& group = groups_.at(era.group);
   const auto found = group.decided.find({era.era, entry.dot.origin, entry.entry.stamp});
-  if (found != group.decided.end()) return found->second;
-  const Branches* const branches = eras_.BranchesOf(era);
-  if (branches == nullptr || !branches->IsAfterFork(entry.dot)) return std::nullopt;
-  const bool has_copy =
-      std::ranges::any_of(group.model->late().events(), [&](const LateModel::Event& event) {
-        return event.era == era.era && HasSameWrites(event.entry.payload, entry.entry.payload);
-      });
-  return has_copy ? std::optional(Index()) : std::nullopt;
+  return found == group.decided.end() ? std::nullopt : std::optional(found->second);
 }
 
 void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
                                    const char* how) {
   const Concerning about(verdicts_, era.group);
-  if (Find(era.group) == nullptr || IsGone(node)) return;
+  const Group* const group = Find(era.group);
+  if (group == nullptr || IsGone(node)) return;
+  if (restored_.contains(node) && !group->model->late().Remembers(era.era)) return;
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
-    if (!Contains(owed.holders, node) || (last && !IsInPrefix(eras_, node, era, *last, owed)))
-      continue;
+    if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
     const std::optional<Index> verdict = VerdictOf(era, owed);
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
@@ -174,6 +153,9 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
     if (trim->skips) return;
     CheckReleased(node, {trim->group, trim->era}, OriginAt{trim->origin, trim->upto.seq},
                   flushed(trim->group), "trims its log");
+  } else if (const auto* const log = std::get_if<DeleteOrigin>(&record)) {
+    CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, OriginSeq(~std::uint64_t{0})},
+                  flushed(log->group), "deletes its log");
   } else if (const auto* const drop = std::get_if<DropEra>(&record)) {
     CheckReleased(node, {drop->group, drop->era}, std::nullopt, flushed(drop->group),
                   "drops its logs");
@@ -187,10 +169,11 @@ void LateWriteCheck::OnEnd() {
     const Concerning about(verdicts_, id);
     if (group.is_dropped) continue;
     const LateModel::Summary& now = group.model->late().now();
-    for (const std::uint32_t number : group.eras) {
+    for (std::uint32_t number = 0; number <= group.model->mode().era; ++number) {
       const EraId era{id, number};
       const auto will_drain = [&](NodeId node) {
-        return now.debts.contains({number, node}) || now.Allows(number);
+        return now.debts.contains({number, node}) || now.Allows(number) ||
+               restored_.contains(node);  // `Unsettled` waits for it
       };
       for (const Eras::Owed& owed : AcknowledgedIn(era)) {
         verdicts_.Expect(
@@ -214,6 +197,14 @@ std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group)
     if (debtor == node)
       return absl::StrCat("group ", group.value(), ": n", node.value(), " has not settled era ",
                           era);
+  }
+  for (std::uint32_t era = 0; restored_.contains(node) && era <= known->model->mode().era; ++era) {
+    for (const Eras::Owed& owed : AcknowledgedIn({group, era})) {
+      if (Contains(owed.holders, node) && !VerdictOf({group, era}, owed) && model.Remembers(era) &&
+          !damaged_.contains(node))
+        return absl::StrCat("n", node.value(), " has not delivered ",
+                            NameOfLate({group, era}, owed.dot));
+    }
   }
   for (const FallbackCheck::Log& log : fallback_.logs()) {
     if (log.node == node && log.era.group == group && model.now().Allows(log.era.era) &&
@@ -262,6 +253,15 @@ void LateWriteCheck::OnState(NodeId node, GroupId group, Index applied, const La
   });
 }
 
+// A restore may have taken the only copy of a write outside the cut.
+VersionVector LateWriteCheck::StillOwed(EraId era, const VersionVector& seen) const {
+  VersionVector owed;
+  for (const Eras::Owed& entry : eras_.OutsideCut(era)) {
+    if (seen.Holds(entry.dot)) owed.Raise(entry.dot.origin, entry.dot.seq);
+  }
+  return owed;
+}
+
 void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service::Result& result,
                                 const Token& seen) {
   const Group* const group = Find(submitted.group);
@@ -279,14 +279,24 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
                           ", which has no verdict there");
     });
   };
-  const VersionVector owed = eras_.BeforeForks({submitted.group, seen.era}, seen.seen);
+  const VersionVector owed =
+      eras_.IsTracked({submitted.group, seen.era}) && eras_.HasRestore({submitted.group, seen.era})
+          ? StillOwed({submitted.group, seen.era}, seen.seen)
+          : seen.seen;
   for (const OriginAt& dot : owed.origins()) {
     const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
       return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
     });
-    if (dot.origin == OriginId() || is_gone || !model.At(outcome.serial).IsOpen(seen.era)) continue;
+    if (dot.origin == WriterId() || is_gone ||
+        eras_.SealedAt({submitted.group, seen.era}, outcome.serial).Holds(dot) ||
+        !model.At(outcome.serial).IsOpen(seen.era))
+      continue;
     expect(model.CursorAt(seen.era, dot.origin, outcome.serial) >= dot.seq ||
-               (outcome.by_fallback && shown.era == seen.era && shown.seen.Holds(dot)),
+               (outcome.by_fallback && shown.era == seen.era &&
+                std::ranges::any_of(shown.seen.origins(),
+                                    [&](const OriginAt& last) {
+                                      return last.origin.origin == dot.origin.origin && dot <= last;
+                                    })),
            dot);
   }
 }
@@ -303,7 +313,7 @@ void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted,
         });
     if (last == log.entries.rend()) continue;
     const OriginSeq seq(static_cast<std::uint64_t>(log.entries.rend() - last));
-    CheckToken(submitted, result, {log.era.era, WithSeq({}, {log.origin, seq})});
+    CheckToken(submitted, result, {log.era.era, VectorOf({log.origin, seq})});
   }
 }
 

@@ -3,7 +3,7 @@
 // Model: such a write is *owed* until the log decides it. Meanwhile a node that still has to drain holds it. The reference model
 //   (history/late_model.h) then says whether it is applied or listed. Only a wiped, damaged or lost disk excuses its loss.
 // Reported ids: LATE-1 what is submitted · LATE-2 what replicas decide · LATE-3 what is owed · LATE-4 what requests see.
-// Cost: none in a namespace that has never had an absentee or allowed fallback.
+// Cost: none in a namespace that has never had an absentee or a restored node, nor allowed fallback.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -32,6 +32,9 @@ class LateWriteCheck {
   void OnRecord(NodeId node, PersistSeq seq, const LogRecord& record,
                 absl::FunctionRef<Index(GroupId)> flushed);
   void OnWiped(NodeId node) { wiped_.insert(node); }
+  // The node's logs of the namespace are those of an old copy. It may then hold late writes of any era.
+  void OnRestored(NodeId node, GroupId group, const std::vector<RecoveredOrigin>& logs,
+                  const ReferenceModel* model);
   void OnLogDamaged(NodeId node) {
     damaged_.insert(node);
     fallback_.OnLogDamaged(node);
@@ -51,11 +54,10 @@ class LateWriteCheck {
   FallbackCheck& fallback() { return fallback_; }
 
  private:
-  using EntryName = std::tuple<std::uint32_t, OriginId, Stamp>;
+  using EntryName = std::tuple<std::uint32_t, WriterId, Stamp>;
   struct Group {
     const ReferenceModel* model = nullptr;
     std::size_t events = 0;              // that were checked
-    std::set<std::uint32_t> eras;        // that were ever open
     std::map<EntryName, Index> decided;  // 0: no state has to hold the verdict
     bool is_dropped = false;
   };
@@ -64,6 +66,7 @@ class LateWriteCheck {
   const Group* Find(GroupId group) const;
   std::vector<Eras::Owed> AcknowledgedIn(EraId era) const;
   std::optional<Index> VerdictOf(EraId era, const Eras::Owed& entry) const;
+  VersionVector StillOwed(EraId era, const VersionVector& seen) const;
   bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.IsLost(node); }
   void CheckEvent(GroupId id, const LateModel::Event& event);
   void CheckGap(GroupId id, const LateModel::Event& event);
@@ -78,6 +81,8 @@ class LateWriteCheck {
   std::map<GroupId, Group> groups_;
   std::set<NodeId> wiped_;
   std::set<NodeId> damaged_;
+  std::set<NodeId> restored_;
+  std::set<GroupId> restored_groups_;
 };
 
 }  // namespace quorate::sim

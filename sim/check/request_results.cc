@@ -118,8 +118,9 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
   c.shape = ShapeOf(c.txn);
   const bool has_body = std::holds_alternative<TxnResult>(result.body);
   Token token;
-  if (!Expect(Check::kResultOfModel, has_body && Decode(result.outcome.token.bytes(), token), c,
-              "the result is malformed"))
+  if (!Expect(Check::kResultOfModel,
+              has_body && eras_.DecodeToken(submitted.group, result.outcome.token.bytes(), token),
+              c, "the result is malformed"))
     return std::nullopt;
   const bool is_eventual =
       !result.outcome.token.empty() && eras_.IsKnown({submitted.group, token.era});
@@ -411,9 +412,10 @@ std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token&
     Expect(Check::kEventualResult, is_right, c, expected.c_str());
   }
   if (const std::optional<Token>& at_least = c.submitted.at_least) {
-    const bool covers = at_least->era == token.era
-                            ? token.seen.Covers(eras_.StillThere(era, at_least->seen))
-                            : at_least->era < token.era;
+    const bool covers =
+        at_least->era == token.era
+            ? token.seen.Covers(eras_.StillThere(era, eras_.Expand(era, at_least->seen)))
+            : at_least->era < token.era;
     Expect(Check::kResultInRealTime, covers, c, "it misses entries that it had to see");
   }
   return SerialPoint{.era = token.era, .is_eventual = true, .seen = token.seen};

@@ -24,7 +24,7 @@ class ResourceCheck {
     std::int64_t catch_up_ns = 0;  // 0: not checked
   };
   // By group, era and origin: how many entries are in the state store. Origin 0 is the Raft log.
-  using Positions = std::map<std::tuple<GroupId, std::uint32_t, OriginId>, std::uint64_t>;
+  using Positions = std::map<std::tuple<GroupId, std::uint32_t, WriterId>, std::uint64_t>;
   struct Sample {
     NodeId node;
     bool is_running = true;

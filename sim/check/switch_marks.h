@@ -94,7 +94,7 @@ class SwitchMarks {
     std::map<std::string, GroupId> now;
     GroupId greatest;
   };
-  using LogId = std::tuple<GroupId, std::uint32_t, OriginId>;
+  using LogId = std::tuple<GroupId, std::uint32_t, WriterId>;
 
   void NoteAttempt(Namespace& name_space, const ModeState& mode) const;
   void NoteDeletes(Place& place, const Entry& entry) const;

@@ -11,6 +11,7 @@
 #include "sim/cli/report.h"
 #include "sim/scenario/fields.h"
 #include "sim/scenario/hazard_kinds.h"
+#include "sim/scenario/mark_table.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -58,7 +59,7 @@ std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
   for (const auto& [name, gap] : file.longest_gaps) gap_seeds[name] = gap.seed;
   std::vector<std::string> missed = MissedClientBounds(file.clients, file.client_bounds, gap_seeds);
   for (const std::string& mark : file.required_marks) {
-    if (file.runs >= file.marks_after_runs && !file.marks.contains(mark))
+    if (file.runs >= file.marks_after_runs && !file.marks.contains(mark) && !IsRetiredMark(mark))
       missed.push_back(Cat("no run of ", file.runs, " reached the mark \"", mark, "\""));
   }
   for (const auto& [mark, share] : file.mark_shares) {
@@ -66,7 +67,7 @@ std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
     const auto needed = static_cast<std::uint64_t>(
         static_cast<Uint128>(file.runs) * static_cast<std::uint64_t>(share + 1) >> 32);
     const std::uint64_t reached = file.marks.contains(mark) ? file.marks.at(mark).runs : 0;
-    if (reached >= needed) continue;
+    if (reached >= needed || IsRetiredMark(mark)) continue;
     missed.push_back(Cat(reached, " of ", file.runs, " runs reached the mark \"", mark,
                          "\", and marks.min_share requires ", needed));
   }

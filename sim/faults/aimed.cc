@@ -1,4 +1,5 @@
 #include "sim/faults/aimed.h"
+#include "sim/check/eras.h"
 
 #include <algorithm>
 #include <map>
@@ -68,7 +69,8 @@ std::vector<MessageType> MessagesOfProtocol(std::string_view protocol) {
     return {kSnapshotChunk, kSnapshotReply, kEraEntries};
   if (protocol == "rebuild") return {kRowsReply, kSnapshotChunk};
   if (protocol == "log_repair") return {kRepairReply};
-  if (protocol == "fork_repair") return {kRepairReply, kSystem, kSnapshotChunk, kEraHave};
+  if (protocol == "fork_repair" || protocol == "seal")
+    return {kEraEntries, kAppendRequest, kSnapshotChunk, kEraHave};
   if (protocol == "to_strong" || protocol == "collection" || protocol == "member_change")
     return {kAppendRequest, kEraEntries, kEraHave};
   return {kAppendRequest, kAppendReply};
@@ -261,10 +263,7 @@ DataLoss::Hit AimedFaults::HitOf(const DamageAction& damage) const {
 
 bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   if (IsOverBudget(action)) return shared_.config.aim.is_over_budget;
-  if (const auto* const request = std::get_if<OperationAction>(&action)) {
-    // Eventual logs cannot be repaired once the only member with the adopted branch is lost (ADR 20).
-    return !request->members.lost || !shared_.has_restored_origins;
-  }
+  if (std::holds_alternative<OperationAction>(action)) return true;
   const Endpoint endpoint = shared_.EndpointOf(node);
   DataLoss::Hit hit{node};
   if (const auto* damage = std::get_if<DamageAction>(&action)) {
@@ -273,8 +272,13 @@ bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
   } else if (DestroysData(action)) {
     const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
     if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
-    // A restored node has lost data too.
-    if (shared_.has_restored_origins || shared_.budget.CountOf(Hurt::kRecovering) > 0) return false;
+    // A restored node has lost data too, until it has caught up.
+    const auto has_caught_up = [&](GroupId group) {
+      return shared_.invariants.eras().HaveRestoresCaughtUp(NodeId(), group);
+    };
+    if (!std::ranges::all_of(shared_.members.groups(), has_caught_up) ||
+        shared_.budget.CountOf(Hurt::kRecovering) > 0)
+      return false;
     const auto will_destroy = [this](const ScheduleEntry& entry) {
       const AtTime* const at = std::get_if<AtTime>(&entry.when);
       return at != nullptr && at->at_ns > shared_.now() && DestroysData(entry.action);

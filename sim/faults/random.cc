@@ -120,7 +120,7 @@ void DrawAimedCrash(FaultOccurrence& at) {
   if (!IsQuiet(at.config.time, at.shared.now())) DrawCrash(at);
 }
 
-// A restored node writes a branch of its own only until it meets a peer that knows better.
+// Cut off from its peers, a restored node writes without what it has forgotten.
 void DrawFork(FaultOccurrence& at) {
   const std::size_t nodes = at.shared.nodes;
   if (nodes < 2 || !at.MayCrash(at.node) || !at.At(at.node).disk_faults().has_image()) return;

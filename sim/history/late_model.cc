@@ -1,6 +1,8 @@
 #include "sim/history/late_model.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 namespace quorate::sim {
 namespace {
@@ -32,14 +34,32 @@ bool LateModel::Summary::IsOpen(std::uint32_t era) const {
 
 // ---- other entries -------------------------------------------------------------------------------------
 
+// The cut includes the sealed logs without listing them.
+void LateModel::OnRelease(Index index, const Release& release) {
+  for (const OriginEnd& end : release.seals) {
+    Cursors& cursors = cursors_[{release.era, end.origin}];
+    cursors.by_branch[NodeId()] = end.place;
+    cursors.furthest[index] = end.place.seq;
+  }
+}
+
+bool LateModel::Remembers(std::uint32_t era) const {
+  if (fallback_eras_.contains(era) || now_.IsOpen(era)) return true;
+  const auto later = std::distance(eventual_eras_.upper_bound(era), eventual_eras_.end());
+  return stored_cuts_.contains(era) && std::cmp_less(later, limits_.max_late_eras);
+}
+
 void LateModel::OnComplete(Index index, const ModeState& ending, const SwitchStep& step) {
   eventual_eras_.insert(ending.era);
-  if (!ending.absent.empty()) {
-    SetDebtors(index, ending.era, ending.absent);
+  if (step.stores_cut) stored_cuts_.insert(ending.era);
+  if (step.stores_cut || !ending.absent.empty()) {
     for (const OriginEnd& end : step.ends)
       cursors_[{ending.era, end.origin}].by_branch[NodeId()] = end.place;
     for (const OriginAt& last : step.upto.origins())
       cursors_[{ending.era, last.origin}].furthest[index] = last.seq;
+  }
+  if (!ending.absent.empty()) {
+    SetDebtors(index, ending.era, ending.absent);
     events_.push_back({Event::Kind::kLeftOut, index, ending.era});
     summaries_[index] = now_;
   }
@@ -166,7 +186,7 @@ void LateModel::AddRecord(Index index, const Version& made, const KeyWrite& writ
 // ---- late writes ---------------------------------------------------------------------------------------
 
 LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
-  const bool was_open = owed_since_.contains(late.era);
+  const bool was_open = owed_since_.contains(late.era) || Remembers(late.era);
   if (!now_.IsOpen(late.era) && (late.branch == NodeId() || !was_open)) return LateStatus::kNotOpen;
   if (late.follows != cursors_[{late.era, late.origin}].by_branch[late.branch])
     return LateStatus::kChanged;
@@ -188,7 +208,7 @@ LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
     EventualWrites writes;
     DecodeWrites(event.entry.payload.bytes(), writes);
     for (const EventualWrite& write : writes) {
-      if (Judge(context, {late.era, event.entry.stamp.value(), late.origin.value()}, write))
+      if (Judge(context, {late.era, event.entry.stamp.value(), late.origin.origin.value()}, write))
         event.changes.push_back(KeyWriteOf(write));
     }
     if (!event.changes.empty()) event.revision = context.store(event.changes);
@@ -276,7 +296,7 @@ LateModel::List LateModel::ListAt(Index index) const {
   return list;
 }
 
-OriginSeq LateModel::CursorAt(std::uint32_t era, OriginId origin, Index index) const {
+OriginSeq LateModel::CursorAt(std::uint32_t era, WriterId origin, Index index) const {
   const auto found = cursors_.find({era, origin});
   return found == cursors_.end() ? OriginSeq()
                                  : std::prev(found->second.furthest.upper_bound(index))->second;

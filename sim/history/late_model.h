@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "engine/eventual/collect.h"
 #include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "sim/history/call.h"
@@ -69,6 +70,7 @@ class LateModel {
   // ---- entries
   void Apply(const Context& context, std::string_view payload);
   // `ending`: the mode before the step that completes a switch.
+  void OnRelease(Index index, const Release& release);
   void OnComplete(Index index, const ModeState& ending, const SwitchStep& step);
   void OnRebase(const EraOutcome& merged);
   void OnCollect(const Version& upto, bool is_remembered);
@@ -89,7 +91,9 @@ class LateModel {
   std::optional<LateStatus> StatusAt(Index index) const;
   List ListAt(Index index) const;
   // The last entry that is decided by then, or in the cut.
-  OriginSeq CursorAt(std::uint32_t era, OriginId origin, Index index) const;
+  // Whether the late writes of a restored node in this era are still sure to be decided.
+  bool Remembers(std::uint32_t era) const;
+  OriginSeq CursorAt(std::uint32_t era, WriterId origin, Index index) const;
   std::optional<Index> DecidedAt(std::uint32_t era, OriginAt dot) const;
 
  private:
@@ -135,6 +139,7 @@ class LateModel {
   std::set<std::uint32_t> eventual_eras_;  // that have ended
   std::set<std::uint32_t> fallback_eras_;
   std::map<std::uint32_t, Index> owed_since_;
+  std::set<std::uint32_t> stored_cuts_;
   std::uint64_t policy_changes_ = 0;
   NodeSet leaving_;
   std::size_t displaced_bytes_ = 0;  // by this entry
@@ -142,7 +147,7 @@ class LateModel {
     std::map<NodeId, OriginPlace> by_branch;
     std::map<Index, OriginSeq> furthest = {{Index(), OriginSeq()}};  // since that index
   };
-  std::map<std::pair<std::uint32_t, OriginId>, Cursors> cursors_;
+  std::map<std::pair<std::uint32_t, WriterId>, Cursors> cursors_;
 };
 
 }  // namespace quorate::sim

@@ -66,8 +66,13 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kConfiguration:
     case EntryKind::kClusterVersion:
     case EntryKind::kRetireOrigin:
-    case EntryKind::kRelease:
       break;
+    case EntryKind::kRelease: {
+      const std::optional<Release> release = DecodeRelease(entry.payload.bytes());
+      if (release && mode_.mode == Mode::kEventual && release->era == mode_.era)
+        late_->OnRelease(index, *release);
+      break;
+    }
     case EntryKind::kLate:
       ApplyLate(index, entry.payload.bytes());
       break;

@@ -135,17 +135,16 @@ void DiskFaults::RestoreWholeDisk() {
 }
 
 void DiskFaults::RestoreOnlyOrigins() {
-  if (!MayRestore()) return;
-  StoreImages disk{disk_.log.rows(), disk_.map.rows()};
-  const std::vector<RestoredEra> eras = RestoreOrigins(shared_, identity_, image_->stores, disk);
-  const bool has_old_fallback = RestoreFallbackLogs(shared_, identity_, image_->stores, disk);
-  if (has_old_fallback) Mark(shared_, "fallback.log_restored");
-  if (eras.empty() && !has_old_fallback) return;
-  disk_.ReplaceLog(std::move(disk.log));
-  disk_.map.Replace(std::move(disk.map));
-  TraceNode(shared_, id_, "has the origin logs of an old disk image");
-  shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kOrigins));
-  for (const RestoredEra& one : eras) ReportFork(shared_, id_, one);
+  if (!MayRestore() || !image_->is_intact) return;
+  const auto restore = [this] {
+    StoreImages disk{disk_.log.rows(), disk_.map.rows()};
+    if (!RestoreOrigins(shared_, identity_, image_->stores, disk)) return;
+    disk_.ReplaceLog(std::move(disk.log));
+    disk_.map.Replace(std::move(disk.map));
+    TraceNode(shared_, id_, "has the origin logs of an old disk image");
+    shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kOrigins));
+  };
+  shared_.has_repairable_damage ? shared_.data_loss.Judge(id_, "process.fork", restore) : restore();
 }
 
 const Lives& DiskFaults::ReadLives() {

@@ -72,7 +72,7 @@ std::string LateText(GroupId group, const LateEntry& entry) {
         for (const OriginEntry& one : late.entries) {
           if (!one.payload.empty()) texts.push_back(EntryText(group, one));
         }
-        return Cat("late writes of era ", late.era, " up to ", late.origin.value(), ":",
+        return Cat("late writes of era ", late.era, " up to ", Render(late.origin), ":",
                    late.end.seq.value(), texts.empty() ? "" : ", ", JoinTexts(texts, ", "));
       },
       [](const SettleDebt& settle) {
@@ -136,7 +136,7 @@ std::vector<std::string> ContentsOf(const Effect& effect) {
   const auto add_entries = [&](const auto& one) {
     if constexpr (requires { one.first, one.entries; }) {
       std::string label = "entry ";
-      if constexpr (requires { one.origin; }) label += Cat(one.origin.value(), ":");
+      if constexpr (requires { one.origin; }) label += Cat(Render(one.origin), ":");
       std::uint64_t index = one.first.value();
       for (const auto& entry : one.entries)
         add(one.group, Cat(label, index++), EntryText(one.group, entry));

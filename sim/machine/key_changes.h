@@ -44,7 +44,7 @@ class KeyChangeReader {
 
   const SerialChecker& serial_;
   std::map<GroupId, Index> applied_;
-  std::map<std::tuple<GroupId, std::uint32_t, OriginId>, std::uint64_t> logged_;  // by era
+  std::map<std::tuple<GroupId, std::uint32_t, WriterId>, std::uint64_t> logged_;  // by era
   std::map<std::pair<GroupId, SessionId>, NodeId> sessions_;
 };
 

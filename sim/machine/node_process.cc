@@ -245,7 +245,7 @@ void NodeProcess::AimCrashes() {
       if ((reset != nullptr && reset->start.entry.index > Index()) ||
           std::holds_alternative<TruncateSuffix>(record) ||
           std::holds_alternative<DropGroup>(record) ||
-          std::holds_alternative<AdoptOrigin>(record)) {
+          std::holds_alternative<DeleteOrigin>(record)) {
         eighths = 8;
       } else if (std::holds_alternative<DropPrefix>(record)) {
         eighths = std::max<std::int64_t>(eighths, 1);  // compactions come by the dozen

@@ -1,10 +1,8 @@
 // sim/machine/old_origins.h — what an old copy of a disk does to the origin logs.
 //
-// Model: for a fork alone, the origin logs and the state of an eventual namespace are taken from an image, and all other rows stay. That is
-//   what a restored node has once its leaders have sent it the missing Raft entries.
+// Model: a restore can be limited to the origin logs and the state of each namespace; all other rows then stay. That is what a
+//   restored node has once its leaders have sent it the missing Raft entries, so it needs no peer to notice the old disk.
 #pragma once
-#include <vector>
-#include "sim/check/eras.h"
 #include "sim/shared/shared.h"
 #include "storage/mem_kv.h"
 
@@ -15,20 +13,11 @@ struct StoreImages {
   KvImage map;
 };
 
-struct RestoredEra {
-  EraId era;
-  VersionVector held = {};
-  VersionVector dropped = {};
-};
-
-// Takes each namespace in `disk` back to `old` for which ADR 20 promises a repair.
-std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity,
-                                        const StoreImages& old, StoreImages& disk);
-// The same for fallback logs, under the current states. Tells the checker, and returns whether any log has lost entries.
-bool RestoreFallbackLogs(Shared& shared, const Identity& identity, const StoreImages& old,
-                         StoreImages& disk);
-void ReportFork(Shared& shared, NodeId node, const RestoredEra& restored);
-// For a whole disk that goes back from `now` to `old`. Tells the checkers, and excuses each namespace for which ADR 20 promises no repair.
+// Takes each namespace in `disk` back to `old` if its Raft log continues the old state, and tells the checkers. Returns whether
+// any was. Requires: `old` is intact.
+bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
+                    StoreImages& disk);
+// Tells the checkers that a whole disk goes back from `now` to `old`.
 void ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                    const StoreImages& now);
 

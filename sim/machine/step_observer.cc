@@ -46,11 +46,12 @@ void NoteFirstReplay(Shared& shared, const Replica& replica, const RebuildStep& 
   NoteCommitted(shared, first);
 }
 
-// Collect and Strip entries are applied alone.
+// Collect, Release and Strip entries are applied alone.
 void NoteCleanup(Shared& shared, const Apply& apply) {
   const ReferenceModel* const model = shared.serial.model(apply.group);
   if (model == nullptr || model->applied() != apply.first) return;
   shared.Watch([&](Invariants& watch) {
+    watch.eras().OnCommitted(apply.group, model->mode(), apply.first, apply.entries.front());
     watch.era_rows().OnCommitted(apply.group, model->mode(), apply.first, apply.entries.front());
   });
 }
@@ -166,15 +167,11 @@ void StepObserver::AfterStep(const Input& input) {
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
     watch.steps().OnStep(replica, input, effects, now);
-    shared_.lag.OnStep(replica, input, now);
+    shared_.lag.OnStep(replica, input, now, watch.eras());
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
   if (const std::optional<std::string> missed = shared_.invariants.TakeMissedOldDisk())
     shared_.Grant(Exempt::kUnheardCopy, kEveryGroup, std::string(kOverBudget) + ": " + *missed);
-  for (const auto& [group, why] : shared_.invariants.eras().hidden_forks()) {
-    if (!shared_.IsLeftOut(group))
-      shared_.Grant(Exempt::kForkStart, group, absl::StrCat("group ", group.value(), ": ", why));
-  }
   hardware_.landmarks.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
   for (const GroupId group : replica.touched()) {
@@ -325,18 +322,22 @@ void StepObserver::ReportMerged(GroupId group) {
   const StateMachine* machine = host_.machine(group);
   if (machine == nullptr || !shared_.config.checks.invariants) return;
   shared_.Watch([&](Invariants& watch) {
-    watch.eras().OnState(id_, {group, machine->mode().era}, machine->merged(),
-                         machine->applied().index, machine->digest());
     const KvMeta& meta = machine->meta();
+    if (!meta.coverage.redo.empty())
+      return;  // no client reads these rows, and no peer compares them
     const EraId era{group, meta.mode.era};
+    const VersionVector merged = watch.eras().Expand(era, meta.merged);
+    watch.eras().OnState(id_, era, merged, machine->applied().index, machine->digest());
     const MemKv& map = hardware_.disk.map;
-    if (!watch.eras().IsAbsent(id_, era)) watch.conflicts().OnMerged(era, meta.merged);
+    const bool may_be_outside_cut =
+        watch.eras().IsAbsent(id_, era) || watch.eras().WasRestored(id_, era);
+    if (!may_be_outside_cut) watch.conflicts().OnMerged(era, merged);
     // A sample, because it reads the whole state. The next collection hides what one has removed too early.
     const bool has_applied = applied_[group] != meta.applied;
     const std::uint64_t every = has_applied ? 1 + meta.row_count / 64 : 16 + meta.row_count;
     if (shared_.events % every != 0 || map.HoldsCorruption()) return;
     watch.era_rows().OnState(id_, era,
-                             {meta.merged,
+                             {merged,
                               meta.applied.index,
                               RowsOnDisk(map, machine->space(), Table::kRow),
                               {meta.size.rows, meta.size.bytes, meta.row_count - meta.size.rows}});

@@ -31,7 +31,7 @@ std::string CommonFieldsOf(const One& input) {
   std::string text;
   if constexpr (requires { input.peer; }) text += Cat(" n", input.peer.value());
   if constexpr (requires { input.group; }) text += Cat(" ", Show(input.group));
-  if constexpr (requires { input.origin; }) text += Cat(" origin=", input.origin.value());
+  if constexpr (requires { input.origin; }) text += Cat(" origin=", Render(input.origin));
   if constexpr (requires { input.upto.value(); }) text += Cat(" upto=", input.upto.value());
   if constexpr (requires { input.upto.index; }) text += Cat(" upto=", input.upto.index.value());
   if constexpr (requires { input.at.index; }) text += Cat(" at=", input.at.index.value());

@@ -230,19 +230,20 @@ bool Phases::LeaveOutLostGroups() {
   return waits;
 }
 
-std::optional<std::string> Phases::MissingForkRepair() const {
+std::optional<std::string> Phases::MissingSeal() const {
   for (const GroupId group : Groups()) {
-    NodeSet members;
-    std::uint32_t era = 0;
     for (const NodeId node : core_) {
-      const Raft* const raft = At(node).serving() ? At(node).replica()->group(group) : nullptr;
-      if (raft == nullptr || !shared_.members.IsSureMember(group, node)) continue;
-      Insert(members, node);
-      era = std::max(era, raft->mode().era);
+      const Era* const era = At(node).serving() ? At(node).replica()->era(group) : nullptr;
+      // Without one of the members, old logs may have to wait.
+      if (era == nullptr || !shared_.members.IsSureMember(group, node) ||
+          !era->reports().AreAllUp())
+        continue;
+      const auto& listed = era->logs().have().origins();
+      const auto origin_of = [](const OriginAt& at) { return at.origin.origin; };
+      if (std::ranges::adjacent_find(listed, {}, origin_of) != listed.end())
+        return absl::StrCat("n", node.value(), " still has the logs ", Render(era->logs().have()),
+                            " of group ", group.value());
     }
-    if (!shared_.invariants.eras().AreOnOneBranch({group, era}, members))
-      return absl::StrCat("the members of group ", group.value(),
-                          " have different branches of a forked log");
   }
   return std::nullopt;
 }
@@ -344,8 +345,8 @@ bool Phases::LookAtRepair() {
     ExpectBy(Check::kRecoveryEnds, missing, deadline_);
   }
   if (missing || !shared_.has_restored_origins) return !missing;
-  missing = MissingForkRepair();
-  ExpectBy(Check::kOneBranch, missing, deadline_);
+  missing = MissingSeal();
+  ExpectBy(Check::kLogsConverge, missing, deadline_);
   return !missing;
 }
 

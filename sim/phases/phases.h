@@ -95,7 +95,7 @@ class Phases {
   std::int64_t DueAt(std::int64_t deadline) const;
   // Returns whether a namespace that would be left out still gets time.
   bool LeaveOutLostGroups();
-  std::optional<std::string> MissingForkRepair() const;
+  std::optional<std::string> MissingSeal() const;
   std::optional<std::string> MissingRecovery() const;
   bool IsRecovering(NodeId node) const;
   // Whether the nodes are a quorum of each of these voter sets, in every group: a majority without the recovering ones, or all.

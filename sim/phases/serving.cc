@@ -160,7 +160,6 @@ void ServingMonitor::LookAtDamage(const Machine& machine, const Raft& raft) {
   if (raft.is_recovering() && raft.configuration().IsMember(machine.id()))
     ExpectAlarm(machine, "old_disk");
   if (has_diverged) ExpectAlarm(machine, "replica_diverged");
-  if (era != nullptr && !era->branches().forks().empty()) ExpectAlarm(machine, "origin_forked");
   if (!raft.replays() && !has_diverged && !replica.removal().is_removed()) return;
   const Route route = RouteOf(replica, machine.host()->health(), group, machine.now().mono);
   const bool attracts_clients =
@@ -191,8 +190,6 @@ void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen&
   const Era* const era = machine.replica()->era(raft.group());
   const std::optional<std::uint64_t> headroom = machine.headroom_bytes();
   if (era == nullptr || !headroom || !seen.cut_off_since ||
-      shared_.verdicts.exemptions().Suspends(Check::kSpaceIsLeftForPeers, raft.group(),
-                                             era->era()) ||
       raft.configuration_index() > raft.applied() || SideOf(machine.id()).size() > 1)
     return seen.overfull_since.reset();
   const OriginLog& log = era->logs().at(era->logs().own());

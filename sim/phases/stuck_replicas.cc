@@ -23,11 +23,7 @@ void StuckReplicaMonitor::LookAtPair(GroupId group, const Machine& machine, cons
   const Raft* const theirs = source.replica()->group(group);
   if (theirs == nullptr || theirs->needs_state() || !theirs->configuration().IsMember(machine.id()))
     return;
-  // A fork may need a third node.
-  const std::uint32_t oldest = std::min(raft.mode().era, theirs->mode().era);
-  if (shared_.IsLeftOut(group) ||
-      shared_.verdicts.exemptions().Suspends(Check::kReplicaCatchesUp, group, oldest))
-    return;
+  if (shared_.IsLeftOut(group)) return;
   const Era* const era = machine.replica()->era(group);
   const Era* const their_era = source.replica()->era(group);
   // Entries from the future wait for their time, and so does a snapshot that contains them.
@@ -44,7 +40,8 @@ void StuckReplicaMonitor::LookAtPair(GroupId group, const Machine& machine, cons
     return;
   for (const auto& [origin, log] : their_era->logs().all()) {
     const OriginSeq held = era->logs().have().Of(origin);
-    if (held < log.durable()) OnBehind({group, machine.id(), source.id(), origin}, held.value());
+    if (held < log.durable() && !their_era->logs().IsSealed(origin))
+      OnBehind({group, machine.id(), source.id(), origin}, held.value());
   }
 }
 
@@ -59,7 +56,7 @@ void StuckReplicaMonitor::OnBehind(const Waits::key_type& key, std::uint64_t pos
   shared_.verdicts.Expect(Check::kReplicaCatchesUp, lasts_ns <= bound.ns, [&] {
     const auto [group, node, source, origin] = key;
     return absl::StrCat(NodeName(node), " gets no closer to ", NodeName(source), " in ",
-                        origin == OriginId() ? "the log" : absl::StrCat("origin ", origin.value()),
+                        origin == OriginId() ? "the log" : absl::StrCat("origin ", Render(origin)),
                         " of group ", group.value(), " for ", lasts_ns,
                         " ns, although both are healthy and connected");
   });

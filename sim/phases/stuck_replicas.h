@@ -27,7 +27,7 @@ class StuckReplicaMonitor {
     std::uint64_t position = 0;  // rises with any progress
   };
   // The group, the replica, its source, and the origin; 0 stands for the Raft log.
-  using Waits = std::map<std::tuple<GroupId, NodeId, NodeId, OriginId>, Wait>;
+  using Waits = std::map<std::tuple<GroupId, NodeId, NodeId, WriterId>, Wait>;
 
   void LookAtPair(GroupId group, const Machine& machine, const Machine& source);
   void OnBehind(const Waits::key_type& key, std::uint64_t position);

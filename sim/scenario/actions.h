@@ -187,7 +187,7 @@ struct CrashAction {
       "(from 0) of its next event-loop iteration. `keep` gives the unsynced batches that survive. "
       "`lose` names the part of the disk that is lost; `row` instead changes a row of an eventual "
       "namespace without a checksum error, and `origins` takes the eventual namespaces back to "
-      "the last `image`, which forks their logs."};
+      "the last `image`."};
   NodeRef node;
   std::optional<std::uint32_t> call{};  // if there are fewer calls: at the end of the iteration
   std::optional<Kept> keep{};           // nullopt: disk.crash_unsynced decides

@@ -28,8 +28,8 @@ std::int64_t RepeatSwitches(AimedRunDraft run, std::vector<NodeId> absent) {
   return run.now_ns;
 }
 
-// The node loses entries that its peers have, and reuses their numbers during the outage.
-void ForkBeforeOutage(AimedRunDraft& run, NodeId node) {
+// The node loses entries that its peers have, and writes others during the outage.
+void RestoreBeforeOutage(AimedRunDraft& run, NodeId node) {
   run.settings.SetBetween("cluster.options.snapshot_every", "15", "300");
   run.settings.Set("workload.burst.on.restarted", "1");
   run.Do(ImageAction{node});
@@ -51,9 +51,7 @@ std::int64_t StartAbsence(AimedRunDraft& run) {
   if (must_stop || run.dice.OneIn(2)) {
     // The absentees can then follow the Raft log, which may release entries that they lack.
     run.settings.SetBetween("cluster.options.log_keep", "8", "60");
-    // Frequent compaction would put an earlier fork beyond repair.
-    if (run.scenario.aim.plan.empty())
-      run.settings.SetBetween("cluster.options.snapshot_every", "3", "20");
+    run.settings.SetBetween("cluster.options.snapshot_every", "3", "20");
   }
   const std::vector<NodeId> absent = DrawAbsentees(run);
   // Sometimes the absentees never see the eventual era.
@@ -62,8 +60,8 @@ std::int64_t StartAbsence(AimedRunDraft& run) {
   if (leaves_early) run.now_ns += run.Timeouts(2);
   if (run.mode != Mode::kEventual || !run.is_mode_certain) run.Switch(Mode::kEventual);
   run.now_ns += run.Timeouts(1, 2) / 2;
-  if (run.may_fork && !leaves_early && run.dice.OneIn(5))
-    ForkBeforeOutage(run, run.dice.OneIn(2) ? run.subject : run.AnyVoter());
+  if (!leaves_early && run.dice.OneIn(5))
+    RestoreBeforeOutage(run, run.dice.OneIn(2) ? run.subject : run.AnyVoter());
   AimedRunDraft outage = run;
   if (leaves_early) outage.now_ns = start_ns;
   run.now_ns += run.Timeouts(2, 3);

@@ -53,10 +53,10 @@ std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   SetFallbackWorkload(run);
   if (run.mode != Mode::kStrong || !run.is_mode_certain) run.Switch(Mode::kStrong);
   run.now_ns += run.timeout_ns;
-  const bool forks = run.may_fork && run.dice.OneIn(4);
-  run.may_have_late_writes |= !forks;
+  const bool restores = run.dice.OneIn(4);
+  run.may_have_late_writes = true;
   OperationAction allow = OperatorRequest(run, ScheduledOp::kAllowFallback, run.subject);
-  if (forks || !run.dice.OneIn(3)) allow.after_ns = run.dice.LogBetween(1, 300) * 1'000'000;
+  if (restores || !run.dice.OneIn(3)) allow.after_ns = run.dice.LogBetween(1, 300) * 1'000'000;
   run.Do(allow);
   run.now_ns += run.timeout_ns;
 
@@ -68,12 +68,12 @@ std::int64_t StartFallbackOutage(AimedRunDraft& run) {
   if (run.step == "fallback.overlay_rebuilt" || run.dice.OneIn(5))
     run.After(run.Timeouts(3)).Do(CrashAction{run.subject}, run.timeout_ns / 20);
   if (run.dice.OneIn(6)) ChangeDuringOutage(run.After(run.Timeouts(2, 4)));
-  if (!forks && !run.dice.OneIn(4)) return for_ns + run.Timeouts(2);
+  if (!restores && !run.dice.OneIn(4)) return for_ns + run.Timeouts(2);
 
-  // The second outage may interrupt the drain. With an old disk, the subject reuses sequence numbers in it.
+  // The second outage may interrupt the drain. With an old disk, the subject has forgotten some of its writes.
   AimedRunDraft again = run.After(for_ns + run.Timeouts(0, 2));
   LoseQuorum(again, run.Timeouts(4));
-  if (forks) {
+  if (restores) {
     run.After(run.Timeouts(1, 4)).Do(ImageAction{run.subject});
     again.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
   }

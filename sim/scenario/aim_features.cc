@@ -89,28 +89,24 @@ void BlockHandover(AimedRunDraft& run, NodeId /*node*/, std::int64_t for_ns) {
 }  // namespace
 
 void TurnFeaturesOn(AimedRunDraft& run) {
-  const std::size_t scheduled = run.scenario.schedule.size();
   if (run.dice.OneIn(6) && run.Allows({"allow_fallback"})) {
     TurnFallbackOn(run);
   } else if (run.dice.OneIn(10) && run.Allows({"set_history"})) {
     run.Command("set_history", run.subject);
   } else if (run.dice.OneIn(10) && !run.settings.IsGiven("workload.connections.clients")) {
     run.settings.Set("workload.lock_clients", 3);
-    run.may_fork = false;
+    std::erase(run.scenario.aim.commands, "flush_namespace");  // it would free a held lock
   }
   if (run.dice.OneIn(12) && run.Allows({"set_quota"})) run.Command("set_quota", run.subject);
   if (run.dice.OneIn(20)) {
     // About half of the nodes begin with the old release, until they restart.
     run.settings.Set("cluster.old_release_until", run.timeout_ns);
     run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,6,6]})");
-    run.may_fork = false;
   }
-  run.may_fork &= run.scenario.schedule.size() == scheduled;
 }
 
 void LeaveWorkUnfinished(AimedRunDraft& run) {
   if (!run.Allows({"isolate", "drop_messages"})) return;
-  run.may_fork = false;
   const NodeId node = run.dice.OneIn(2) ? run.subject : run.AnyVoter();
   const std::int64_t for_ns = run.Timeouts(3, 7);
   run.dice.Pick<void (*)(AimedRunDraft&, NodeId, std::int64_t)>(

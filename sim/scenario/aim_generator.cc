@@ -24,15 +24,9 @@ class AimGenerator {
       if (std::ranges::all_of(steps, [&](const auto& earlier) { return CanFollow(next, earlier); }))
         steps.push_back(next);
     }
-    // After other work, a restore often loses eventual writes, and that excuse would hide all else.
-    const auto restore = std::ranges::find(steps, "old_disk", ProtocolOf);
-    const bool forks = ProtocolOf(steps.front()) == "fork_repair";
-    is_start_plain_ = forks || (restore != steps.end() && !dice_.OneIn(5));
-    if (is_start_plain_ && !forks) {
-      std::iter_swap(steps.begin(), restore);
-      // Old releases cannot notice a restore.
+    // Old releases cannot notice a restore.
+    if (std::ranges::count(steps, "old_disk", ProtocolOf) > 0)
       std::erase_if(steps, [](const std::string& step) { return ProtocolOf(step) == "upgrade"; });
-    }
     DrawAimSettings(settings_, dice_);
     DrawCluster(steps);
     DrawNamespaces();
@@ -45,7 +39,7 @@ class AimGenerator {
       std::erase_if(scenario_.aim.commands, [](const auto& name) { return name != "transfer"; });
     } else {
       settings_.Set("cluster.options.small_limits", R"({"one_of":[0,0.1,0.1,0.5]})");
-      if (!is_start_plain_) TurnFeaturesOn(run_);
+      TurnFeaturesOn(run_);
     }
     for (const std::string& step : steps) AddProtocol(step, &step == &steps.back());
     EndChaos();
@@ -73,8 +67,7 @@ class AimGenerator {
 
   static bool CanFollow(std::string_view second, std::string_view first) {
     const AimRecipe& recipe = RecipeOf(second);
-    return recipe.position == AimRecipe::Position::kAny ||
-           (recipe.position != AimRecipe::Position::kFirst && &recipe != &RecipeOf(first));
+    return recipe.position == AimRecipe::Position::kAny || &recipe != &RecipeOf(first);
   }
 
   // The schedule names nodes, so their number must not be drawn again.
@@ -118,9 +111,7 @@ class AimGenerator {
   }
 
   void AddProtocol(const std::string& step, bool is_last) {
-    if (run_.Forks() && RecipeOf(step).position == AimRecipe::Position::kOnceWithoutFork) return;
-    if (!std::exchange(is_start_plain_, false) && !run_.Forks() && dice_.OneIn(5))
-      LeaveWorkUnfinished(run_);
+    if (dice_.OneIn(5)) LeaveWorkUnfinished(run_);
     run_.step = step;
     run_.is_in_any_group = false;
     // The engine gives up on a step after 1, 4 or 8 timeouts.
@@ -128,7 +119,6 @@ class AimGenerator {
         run_.Timeouts(dice_.OneIn(40) ? 24 : dice_.Pick<int>({2, 2, 2, 3, 5, 5, 6, 12}));
     const std::int64_t prepared_from_ns = run_.now_ns;
     std::int64_t length_ns = RecipeOf(step).start(run_);
-    run_.may_fork = false;
     const std::size_t first_aimed = scenario_.aim.plan.size();
     const std::uint64_t pattern = dice_.Below(is_last ? 5 : 4);
     if (pattern == 0) AimAt(step, 2 + dice_.Below(2));
@@ -136,7 +126,7 @@ class AimGenerator {
     if (pattern == 2) length_ns += AimHold(step);
     if (pattern == 3) length_ns += AimInterruption(step);
     if (pattern == 4) AimLoss(step);
-    if (!run_.Forks() && !dice_.OneIn(3))
+    if (!dice_.OneIn(3))
       AimCommands(dice_.OneIn(2) ? scenario_.aim.plan[first_aimed] : AimAt(step, 0));
     if (dice_.OneIn(2)) {
       AimedStep& aimed = AimAt(step, 1);
@@ -278,8 +268,7 @@ class AimGenerator {
   AimDice dice_;
   AimSettings settings_{scenario_};
   AimedRunDraft run_{scenario_, settings_, dice_};
-  bool is_start_plain_ = false;  // nothing may happen before the first protocol
-  std::int64_t end_ns_ = 0;      // of the protocols, if no fault delays them
+  std::int64_t end_ns_ = 0;  // of the protocols, if no fault delays them
 };
 
 }  // namespace

@@ -109,9 +109,8 @@ std::int64_t StartMemberChange(AimedRunDraft& run) {
     run.settings.SetBetween("workload.change_members", "3/s", "10/s");
     return run.Timeouts(4);
   }
-  // The product cannot repair a fork once the only member with the adopted branch is lost (ADR 20).
-  const bool is_lost =
-      run.voters > 2 && run.dice.OneIn(5) && !run.Forks() && !SchedulesLoss(run, Loss::kImage);
+  // The recovery from an old disk needs a majority of the other voters.
+  const bool is_lost = run.voters > 2 && run.dice.OneIn(5) && !SchedulesLoss(run, Loss::kImage);
   if (is_lost) {
     run.Do(CrashAction{run.subject});
     run.now_ns += run.Timeouts(0, 2);
@@ -161,21 +160,45 @@ std::int64_t StartCollection(AimedRunDraft& run) {
   return run.Timeouts(5);
 }
 
-// The subject loses writes that a peer has, and writes others under the same numbers before they meet again.
-std::int64_t StartForkRepair(AimedRunDraft& run) {
+// The subject restarts again and again, and writes each time. A peer may miss all of that.
+std::int64_t StartSeal(AimedRunDraft& run) {
   RunInMode(run, Mode::kEventual);
-  run.settings.SetBetween("cluster.options.snapshot_every", "2", "100");
+  run.settings.Set("workload.burst.on.restarted", "1");
+  run.settings.SetBetween("workload.ops.delete", "20", "60");
+  run.settings.SetBetween("workload.rate", "40/s", "80/s");
+  run.settings.Set("cluster.options.max_closed_logs", R"({"one_of":[1,2,32]})");
+  const std::int64_t restarts = run.dice.Between(2, 5);
+  const std::int64_t every_ns = run.timeout_ns / run.dice.LogBetween(1, 4);
+  if (run.step == "seal.by_majority" || run.dice.OneIn(2))
+    run.Do(IsolateAction{run.dice.OneIn(4) ? run.subject : run.VoterAfter(run.subject)},
+           restarts * every_ns + run.Timeouts(1, 3));
+  for (std::int64_t i = 0; i < restarts; ++i)
+    run.After(i * every_ns).Do(CrashAction{run.subject}, run.timeout_ns / 50);
+  return restarts * every_ns + run.Timeouts(5);
+}
+
+// The subject loses writes that a peer has, and writes others before they meet again.
+std::int64_t StartOldOrigins(AimedRunDraft& run) {
+  RunInMode(run, Mode::kEventual);
+  run.settings.SetBetween("cluster.options.snapshot_every", "10", "100");
   run.settings.Set("workload.burst.on.restarted", R"({"one_of":[0,1]})");
+  run.settings.SetBetween("workload.ops.delete", "20", "100");
+  run.settings.SetBetween("workload.ops.set_expiry", "10", "100", "0.3");
   run.settings.SetBetween("workload.rate", "40/s", "80/s");
   run.Do(ImageAction{run.subject});
   const std::int64_t lost_ns = run.Timeouts(1, 4);
   std::vector<NodeId> side = {run.subject};
   if (run.voters > 2 && run.dice.OneIn(3)) {
-    // This peer gets only the new branch.
+    // This peer gets only the new log.
     side.push_back(run.VoterAfter(run.subject));
     run.Do(IsolateAction{side.back()}, lost_ns + run.timeout_ns / 100);
   }
   run.now_ns += lost_ns;
+  if (run.dice.OneIn(4)) {  // the era ends just before or after the restore
+    run.Switch(Mode::kStrong);
+    run.is_mode_certain = false;
+    run.now_ns += run.timeout_ns / run.dice.LogBetween(1, 100);
+  }
   const std::int64_t apart_ns = run.Timeouts(2, 4);
   run.Do(PartitionAction{{side}}, apart_ns);
   run.Do(CrashAction{.node = run.subject, .lose = Loss::kOrigins}, run.timeout_ns / 50);
@@ -403,8 +426,6 @@ bool AimedRunDraft::Allows(std::initializer_list<std::string_view> names) const 
   });
 }
 
-bool AimedRunDraft::Forks() const { return SchedulesLoss(*this, Loss::kOrigins); }
-
 // Entries are a microsecond apart, which keeps their order.
 void AimedRunDraft::Do(Action action, std::int64_t for_ns) {
   const std::int64_t at_ns = now_ns + 1'000 * (1 + std::ssize(scenario.schedule));
@@ -451,21 +472,22 @@ const std::vector<AimRecipe>& AimRecipes() {
       {"to_strong", 5, kAny, StartSwitchToStrong},
       {"absence", 4, kAny, StartAbsence},
       {"collection", 2, kAny, StartCollection},
-      {"fork_repair", 14, kFirst, StartForkRepair},
-      {"old_disk", 10, kOnceWithoutFork, StartOldDisk},
+      {"fork_repair", 9, kAny, StartOldOrigins},
+      {"seal", 4, kAny, StartSeal},
+      {"old_disk", 10, kOnce, StartOldDisk},
       {"fallback", 4, kOnce, StartFallbackOutage},
       {"rebuild", 4, kOnce, StartRebuild},
       {"log_repair", 3, kAny, StartLogRepair},
-      {"upgrade", 3, kOnceWithoutFork, StartUpgrade},
+      {"upgrade", 3, kOnce, StartUpgrade},
       {"strong_request", 2, kAny, StartStrongRequests},
       {"eventual_request", 2, kAny, StartEventualRequests},
       {"release", 2, kAny, StartRelease},
       {"expiry", 1, kAny, StartExpiry},
       {"lease", 1, kOnce, StartLeases},
       {"handover", 2, kOnce, StartHandover},
-      {"read_errors", 1, kOnceWithoutFork, StartReadErrors},
-      {"divergence", 2, kOnceWithoutFork, StartDivergence},
-      {"quiescence", 2, kOnceWithoutFork, StartQuiescence},
+      {"read_errors", 1, kOnce, StartReadErrors},
+      {"divergence", 2, kOnce, StartDivergence},
+      {"quiescence", 2, kOnce, StartQuiescence},
   };
   return *recipes;
 }

@@ -21,8 +21,6 @@ struct AimedRunDraft {
   AimedRunDraft After(std::int64_t delay_ns) const;
   // Whether `aim` has all of these faults and commands.
   bool Allows(std::initializer_list<std::string_view> names) const;
-  // Whether the schedule takes a node's eventual namespaces back to an old copy.
-  bool Forks() const;
 
   // These schedule an action just after `now_ns`.
   void Do(Action action, std::int64_t for_ns = 0);
@@ -40,7 +38,6 @@ struct AimedRunDraft {
   std::uint32_t voters = 0;  // the first nodes
   std::size_t name_space = 0;
   Mode mode = Mode::kStrong;  // of that namespace at `now_ns`
-  bool may_fork = true;       // nothing else has happened yet
   // Aimed commands may have changed the mode.
   bool is_mode_certain = true;
   bool may_have_late_writes = false;  // or may allow fallback
@@ -53,7 +50,7 @@ struct AimedRunDraft {
 
 struct AimRecipe {
   // Among the protocols of a run.
-  enum class Position : std::uint8_t { kAny, kOnce, kOnceWithoutFork, kFirst };
+  enum class Position : std::uint8_t { kAny, kOnce };
 
   std::string_view protocol;
   std::int64_t weight;

@@ -7,6 +7,8 @@
 
 namespace quorate::sim {
 
+constexpr std::string_view kRetired = "retired: never reached, and a requirement of it is ignored";
+
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
       {"absentee.at_the_cut", "an absentee held exactly the cut, and needed no snapshot"},
@@ -85,17 +87,29 @@ const std::vector<KnownMark>& KnownMarks() {
        "a replica rejected an entry whose timestamp was too far ahead of cluster time"},
       {"era.entry_lost_unsynced",
        "a node restarted without an unsynced entry of its own, and reused its sequence number"},
+      {"era.key_brought_back",
+       "a restored node's write brought back a key whose tombstone was collected"},
+      {"era.logs_sealed", "a replica applied an entry that seals logs of former boots"},
+      {"era.merged_again", "a replica merged entries a second time after rows were removed"},
       {"era.missed_entries_are_gone",
        "a replica skipped entries that no member retains, and waited for a snapshot to cover them"},
       {"era.over_quota", "a write was refused by an eventual namespace's quota"},
+      {"era.own_log_is_behind", "a peer held more of a node's own log than that node did"},
       {"era.peer_holds_less", "a peer reported fewer entries than it had before"},
       {"era.refresh_lost_to_delete", "a refresh arrived after its key was deleted"},
+      {"era.refresh_lost_to_earlier_write", "a refresh lost to a write with an earlier timestamp"},
       {"era.refreshed", "a write of an eventual era changed only an expiry time"},
       {"era.replayed", "a restarted node merged entries again that its state store had lost"},
       {"era.rows_confirmed",
        "most members confirmed the rows that a replica had copied from one of them"},
       {"era.rows_differ_from_most", "a replica found that it had diverged from the majority"},
       {"era.rows_replaced", "a diverged replica received a snapshot"},
+      {"era.sealed_by_majority",
+       "a log was sealed although a member did not hold exactly the same of it"},
+      {"era.sealed_log_continued", "more entries of a sealed log appeared"},
+      {"era.sealed_log_deleted", "a replica deleted a sealed log"},
+      {"era.tie_decided_by_content",
+       "two boots of a node had written one key with the same version"},
       {"era.tombstones_collected", "a replica garbage-collected tombstones"},
       {"era.trimmed_for_budget", "an origin log was compacted because of the node's log budget"},
       {"era.unreplicated_limit_reached",
@@ -130,15 +144,14 @@ const std::vector<KnownMark>& KnownMarks() {
       {"fallback.waited_for_drain", "a request waited until fallback writes were decided"},
       {"fallback.written", "a node accepted a write in fallback"},
       {"figure8.shape", "a leader held uncommitted entries of an older term that were on a quorum"},
-      {"fork.beyond_repair", "the point at which an origin log has forked was compacted"},
-      {"fork.branch_adopted", "a node gave up its branch of a forked origin log"},
-      {"fork.branch_merged",
-       "a node merged an adopted branch from a peer's rows, because no snapshot came"},
-      {"fork.era_ended", "a namespace switched to strong after one of its logs had forked"},
+      {"fork.beyond_repair", kRetired},
+      {"fork.branch_adopted", "a restored node fetched entries that it had written and lost"},
+      {"fork.branch_merged", kRetired},
+      {"fork.era_ended", "a namespace switched to strong after one of its nodes was restored"},
       {"fork.node_restored",
        "a node lost durable entries of an eventual namespace to an old disk image"},
-      {"fork.peer_yielded", "a peer of a restored node gave up the branch that it had from it"},
-      {"fork.repaired_without_a_state", "a node gave up its branch while its state was lost"},
+      {"fork.peer_yielded", kRetired},
+      {"fork.repaired_without_a_state", kRetired},
       {"forward.resent_over_leader_change", "a node resent a client's request to a new leader"},
       {"group.fell_asleep", "an idle group was quiesced"},
       {"group.woken_by_difference",
@@ -261,6 +274,8 @@ const std::vector<KnownMark>& KnownMarks() {
        "a switch waited for a member whose clock, or one of whose entries, was ahead of cluster "
        "time"},
       {"mode.next_leader_goes_on", "a new leader resumed a switch that was past the fence"},
+      {"mode.participant_outside_the_cut",
+       "a node with an old disk was not at the cut of a switch without absentees"},
       {"mode.put_of_a_key_deleted_since",
        "a replica received an old eventual put of a key that a later strong era had deleted"},
       {"mode.read_under_way_at_its_end", "a strong era ended on a node with a pending read"},
@@ -447,6 +462,12 @@ bool IsMark(std::string_view name) {
       marks.begin(), marks.end(), name,
       [](const KnownMark& mark, std::string_view wanted) { return mark.name < wanted; });
   return at != marks.end() && at->name == name;
+}
+
+bool IsRetiredMark(std::string_view name) {
+  return std::ranges::any_of(KnownMarks(), [&](const KnownMark& mark) {
+    return mark.name == name && mark.about == kRetired;
+  });
 }
 
 std::string UnknownMark(std::string_view name) {

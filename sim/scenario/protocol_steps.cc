@@ -120,10 +120,16 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"collection.expired_rows_removed", 3, "expiry.collected"},
       {"collection.log_compacted", 4, "era.entries_dropped"},
 
+      {"seal.proposed", 1, Proposing<EntryKind::kRelease>()},
+      {"seal.applied", 2, "era.logs_sealed"},
+      {"seal.by_majority", 1, "era.sealed_by_majority"},
+      {"seal.log_deleted", 2, "era.sealed_log_deleted"},
+
+      // Scenarios know these by the names of the repair that once followed such a restore.
       {"fork_repair.restored", 1, "fork.node_restored"},
-      {"fork_repair.origin_retired", 1, Proposing<EntryKind::kRetireOrigin>()},
-      {"fork_repair.comparing", 1, Sending<RepairRequest>()},
-      {"fork_repair.compared", 1, Sending<RepairReply>()},
+      {"fork_repair.origin_retired", 1, Proposing<EntryKind::kRelease>()},
+      {"fork_repair.comparing", 1, "era.peer_holds_less"},
+      {"fork_repair.compared", 1, "era.entries_pulled"},
       {"fork_repair.branch_adopted", 1, "fork.branch_adopted"},
       {"fork_repair.state_replaced", 1, IsInInstallPhase<InstallPhase::kFlushing>},
 

@@ -15,12 +15,6 @@ bool IsSureVoter(const CopyContext& context, NodeId node) {
                              [node](const NodeSet& voters) { return Contains(voters, node); });
 }
 
-// Its state has merged entries that the logs no longer have.
-bool HasGivenUpBranch(const DiskCopy& copy) {
-  return std::ranges::any_of(copy.origins.origins,
-                             [](const OriginRow& row) { return row.is_adopted && row.skipped; });
-}
-
 // The keys of one eventual era can be merged, whatever their versions. Sessions and histories cannot.
 // `copies`: without the bad rows that have an identical copy. For a key, only a digest could prove that, and a merge has none.
 bool CanBeMerged(std::vector<DiskCopy> copies, const std::vector<DiskCopy>& stored,
@@ -59,61 +53,6 @@ void RollBackToLogStart(DiskCopy& copy) {
   }
 }
 
-// The restored node has to read its branch and the entry before it. The other branch has no copy of the former.
-std::optional<std::string> FindLossInNewerBranch(const std::vector<DiskCopy>& copies,
-                                                 const Eras& eras, GroupId group) {
-  for (const DiskCopy& copy : copies) {
-    for (const auto& log : copy.logs) {
-      const auto [era, origin] = log.first;
-      const Branches* const branches = eras.BranchesOf({group, era});
-      if (branches == nullptr || !branches->forks().contains(origin)) continue;
-      const Branches::Fork& fork = branches->forks().at(origin);
-      if (fork.has_yielded || !fork.on_newer.contains(copy.node)) continue;
-      for (const std::uint64_t hole : log.second.holes) {
-        const auto has_copy = [&](const DiskCopy& other) {
-          const auto theirs = other.logs.find(log.first);
-          return (hole == fork.base.value() || fork.on_newer.contains(other.node)) &&
-                 theirs != other.logs.end() && theirs->second.start < hole &&
-                 hole <= theirs->second.last && !theirs->second.holes.contains(hole);
-        };
-        if (hole >= fork.base.value() && std::ranges::none_of(copies, has_copy))
-          return absl::StrCat("entry ", hole, " of the new branch of origin ", origin.value());
-      }
-    }
-  }
-  return std::nullopt;
-}
-
-// After a fork, an entry of the newer branch is no copy of the older one with the same number.
-std::optional<std::string> FindLossInOlderBranch(const std::vector<DiskCopy>& copies,
-                                                 const Eras& eras, GroupId group) {
-  for (const DiskCopy& copy : copies) {
-    for (const auto& log : copy.logs) {
-      const std::uint32_t era = log.first.first;
-      const OriginId origin = log.first.second;
-      const Branches* const branches = eras.BranchesOf({group, era});
-      if (branches == nullptr || !branches->forks().contains(origin)) continue;
-      const Branches::Fork& fork = branches->forks().at(origin);
-      if (fork.on_newer.contains(copy.node)) continue;
-      for (const std::uint64_t hole : log.second.holes) {
-        const auto has_copy = [&](const DiskCopy& other) {
-          if (other.state && other.state->era > era) return true;
-          if (fork.on_newer.contains(other.node)) return false;
-          if (other.state && other.state->era == era && !HasGivenUpBranch(other) &&
-              other.state->merged.Holds({origin, OriginSeq(hole)}))
-            return true;
-          const auto theirs = other.logs.find(log.first);
-          return theirs != other.logs.end() && theirs->second.start < hole &&
-                 hole <= theirs->second.last && !theirs->second.holes.contains(hole);
-        };
-        if (hole > fork.base.value() && std::ranges::none_of(copies, has_copy))
-          return absl::StrCat("entry ", hole, " of the old branch of origin ", origin.value());
-      }
-    }
-  }
-  return std::nullopt;
-}
-
 }  // namespace
 
 void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject) {
@@ -138,15 +77,6 @@ void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void
 std::map<GroupId, DataLoss::Loss> DataLoss::Excuses() const {
   const Disks disks = ReadDisks();
   std::map<GroupId, Loss> excuses;
-  // A restored node forks only with its first write, which may follow the damage.
-  if (std::ranges::any_of(disks, [](auto& one) { return !one.second.rows.bad_log_keys.empty(); })) {
-    for (const GroupId group : members_.groups()) {
-      if (const auto lost =
-              FindLossInNewerBranch(CopiesOf(disks, group), invariants_.eras(), group))
-        excuses[group] = {Exempt::kMergedWrite, absl::StrCat("no usable copy is left of ", *lost,
-                                                             " of group ", group.value())};
-    }
-  }
   if (excuses_.empty()) return excuses;
   const std::map<GroupId, std::string> losses = FindLosses();
 
@@ -177,13 +107,12 @@ bool DataLoss::MustRecoverFromRows(const Disks& disks, GroupId group) const {
     if (const CreatedLogs* const logs = invariants_.eras().PlainLogsOf({group, copy.state->era}))
       FillGapsFromRows(disks.at(copy.node).rows, group, *logs, copy);
   }
-  return !FindLoss(copies, context) && !FindLossInNewerBranch(copies, invariants_.eras(), group);
+  return !FindLoss(copies, context);
 }
 
 // Lifts one restriction of the product after the other.
 Exempt DataLoss::LimitOfLoss(const Disks& disks, GroupId group) const {
   const std::vector<DiskCopy> copies = CopiesOf(disks, group);
-  if (FindLossInOlderBranch(copies, invariants_.eras(), group)) return Exempt::kLastCopy;
   CopyContext context = ContextOf(group);
   context.members.clear();
   if (!FindLoss(copies, context)) return Exempt::kMergedWrite;
@@ -265,7 +194,6 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
                });
       });
     }
-    if (HasGivenUpBranch(copy)) copy.state.reset();
   }
   if (version >= kClusterVersion5 && CanBeMerged(repaired, all, context)) return true;
   for (DiskCopy& copy : repaired) {
@@ -354,8 +282,6 @@ std::map<GroupId, std::string> DataLoss::FindLosses() const {
     if (group == kSystemGroup) continue;
     const std::vector<DiskCopy> copies = CopiesOf(disks, group);
     std::optional<std::string> lost = FindLoss(copies, ContextOf(group));
-    if (!lost) lost = FindLossInNewerBranch(copies, invariants_.eras(), group);
-    if (!lost) lost = FindLossInOlderBranch(copies, invariants_.eras(), group);
     if (lost) losses[group] = *std::move(lost);
   }
   return losses;

@@ -16,12 +16,12 @@ constexpr std::uint32_t kUnreadable = std::numeric_limits<std::uint32_t>::max();
 EntrySurvey::EntrySurvey(LogImage& image, std::uint32_t seed) : image_(image), seed_(seed) {
   for (std::size_t i = 0; i < image.recovered.groups.size(); ++i) {
     const RecoveredGroup& group = image.recovered.groups[i];
-    const auto add = [&](std::uint32_t era, OriginId origin, auto start, auto last) {
+    const auto add = [&](std::uint32_t era, WriterId origin, auto start, auto last) {
       if (start == last) return;
       logs_[{group.group, era, origin}] = {i, start.value(),
                                            std::vector(last.value() - start.value(), kUnreadable)};
     };
-    add(0, OriginId(), group.start.entry.index, group.last);
+    add(0, WriterId(), group.start.entry.index, group.last);
     for (const RecoveredOrigin& origin : group.origins)
       add(origin.era, origin.origin, origin.dropped.seq, origin.last.seq);
   }
@@ -31,7 +31,7 @@ void EntrySurvey::OnRow(const LogKey& key, const KvRow& row) {
   const bool is_raft = key.tag == LogTag::kEntry;
   const std::uint64_t number = is_raft ? key.index.value() : key.seq.value();
   const auto found = logs_.find({key.group, key.era, key.origin});
-  if (found == logs_.end() || is_raft != (key.origin == OriginId()))
+  if (found == logs_.end() || is_raft != (key.origin == WriterId()))
     return image_.leftover_keys.push_back(row.key);
   Log& log = found->second;
   if (number <= log.start || number > log.start + log.sizes.size() ||
@@ -64,7 +64,7 @@ absl::Status EntrySurvey::Finish() {
           group == kSystemGroup ? "system group" : absl::StrCat("group ", group.value());
       absl::Status damage = absl::DataLossError(absl::StrCat(
           "log store: ", name,
-          origin == OriginId() ? "" : absl::StrCat(", era ", era, ", origin ", origin.value()),
+          origin == WriterId() ? "" : absl::StrCat(", era ", era, ", origin ", Render(origin)),
           ", entry ", log.start + 1 + static_cast<std::uint64_t>(first - log.sizes.begin()),
           ": missing or corrupt (", std::count(first, log.sizes.end(), kUnreadable), " of ",
           log.sizes.size(), " entries are)"));
@@ -76,7 +76,7 @@ absl::Status EntrySurvey::Finish() {
   }
   // As the rows are ordered: Raft logs first.
   std::stable_partition(image_.sizes.begin(), image_.sizes.end(),
-                        [](const RecoveredSizes& log) { return log.origin == OriginId(); });
+                        [](const RecoveredSizes& log) { return log.origin == WriterId(); });
   image_.recovered.has_unreadable_entries = !image_.damage.ok();
   return absl::OkStatus();
 }

@@ -34,7 +34,7 @@ class EntrySurvey {
 
   LogImage& image_;
   std::uint32_t seed_;
-  std::map<std::tuple<GroupId, std::uint32_t, OriginId>, Log> logs_;
+  std::map<std::tuple<GroupId, std::uint32_t, WriterId>, Log> logs_;
 };
 
 }  // namespace quorate

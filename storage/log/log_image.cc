@@ -52,7 +52,7 @@ std::string PlaceOf(const LogKey& key) {
                           ", entry ", key.index.value());
     case LogTag::kOriginEntry:
       return absl::StrCat(NameOfGroup(key.group), ", era ", key.era, ", origin ",
-                          key.origin.value(), ", entry ", key.seq.value());
+                          Render(key.origin), ", entry ", key.seq.value());
   }
   UNREACHABLE("a log key is of a known tag");
 }
@@ -88,7 +88,7 @@ class ImageReader {
   absl::Status OnEntry(const LogKey& key, std::string_view content, std::uint32_t crc);
   absl::Status OnOriginEntry(const LogKey& key, std::string_view content);
   // The origins' logs before this one are whole.
-  absl::Status FinishOriginsBefore(GroupId group, std::uint32_t era, OriginId origin);
+  absl::Status FinishOriginsBefore(GroupId group, std::uint32_t era, WriterId origin);
   absl::Status FinishGroup();
   absl::Status FinishGroupsBefore(GroupId group);
   absl::Status CheckHeads() const;
@@ -385,7 +385,7 @@ absl::Status ImageReader::OnOriginEntry(const LogKey& key, std::string_view cont
   return absl::OkStatus();
 }
 
-absl::Status ImageReader::FinishOriginsBefore(GroupId group, std::uint32_t era, OriginId origin) {
+absl::Status ImageReader::FinishOriginsBefore(GroupId group, std::uint32_t era, WriterId origin) {
   for (; current_group_ < image_.origins.size(); ++current_group_, current_origin_ = 0) {
     const GroupId here = image_.recovered.groups[current_group_].group;
     if (here > group) break;
@@ -450,7 +450,7 @@ absl::Status ImageReader::Finish() {
   // Beyond every group and era.
   return FinishOriginsBefore(GroupId(std::numeric_limits<GroupId::rep>::max()),
                              std::numeric_limits<std::uint32_t>::max(),
-                             OriginId(std::numeric_limits<OriginId::rep>::max()));
+                             WriterId(OriginId(0xffff), BootId(~std::uint64_t{0})));
 }
 
 }  // namespace

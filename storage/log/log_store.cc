@@ -38,7 +38,7 @@ absl::Status EntryLoss(GroupId group, Index index, std::string_view what) {
 
 absl::Status OriginLoss(const ReadOrigin& log, OriginSeq seq, std::string_view what) {
   return absl::DataLossError(absl::StrCat("log store: group ", log.group.value(), ", era ", log.era,
-                                          ", origin ", log.origin.value(), ", entry ", seq.value(),
+                                          ", origin ", Render(log.origin), ", entry ", seq.value(),
                                           ": ", std::string(what)));
 }
 
@@ -150,7 +150,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
           [this](const DropPrefix& r) { return StageDropPrefix(r); },
           [this](const ResetLog& r) { return ResetLogTo(r), absl::OkStatus(); },
           [this](const AppendOrigin& r) { return StageAppendOrigin(r), absl::OkStatus(); },
-          [this](const AdoptOrigin& r) { return StageAdoptOrigin(r), absl::OkStatus(); },
+          [this](const DeleteOrigin& r) { return StageDeleteOrigin(r), absl::OkStatus(); },
           [this](const DropOriginPrefix& r) { return StageDropOriginPrefix(r), absl::OkStatus(); },
           [this](const DropGroup& r) { return StageDropGroup(r), absl::OkStatus(); },
           [this](const ActInMode& r) { return StageActInMode(r), absl::OkStatus(); },
@@ -342,9 +342,10 @@ void LogStore::StageReset(const ResetLog& record) {
 }
 
 // An origin that nothing is known of has an empty log.
-OriginRow& LogStore::OriginOf(GroupId group, std::uint32_t era, OriginId origin) {
+OriginRow& LogStore::OriginOf(GroupId group, std::uint32_t era, WriterId origin) {
   std::vector<OriginRow>& origins = StateOf(group).origins.origins;
   const std::pair place{era, origin};
+  if (origin.boot != BootId()) RaiseFormat(kClusterVersion7);
   auto at = std::lower_bound(
       origins.begin(), origins.end(), place,
       [](const OriginRow& row, const auto& to) { return std::pair(row.era, row.origin) < to; });
@@ -369,25 +370,27 @@ void LogStore::StageAppendOrigin(const AppendOrigin& record) {
 void LogStore::StageDropOriginPrefix(const DropOriginPrefix& record) {
   OriginRow& row = OriginOf(record.group, record.era, record.origin);
   REQUIRE(record.upto.seq >= row.dropped.seq);
-  REQUIRE(record.upto.seq <= row.last.seq || record.skips);
+  REQUIRE(record.upto.seq <= row.last.seq || record.skips || row.last.seq == OriginSeq());
   const auto key = [&](OriginSeq seq) {
     return OriginEntryKey(record.group, record.era, record.origin, seq);
   };
   staged_.push_back(KvDeleteRange{key(Next(row.dropped.seq)), key(Next(record.upto.seq))});
   row.dropped = record.upto;
+  row.is_adopted = row.is_adopted && row.skipped;  // from then on, a skip is an ordinary one
   row.skipped = record.skips;
   if (row.last.seq < record.upto.seq) row.last = record.upto;
   MarkOriginsMoved(record.group);
 }
 
-void LogStore::StageAdoptOrigin(const AdoptOrigin& record) {
-  OriginRow& row = OriginOf(record.group, record.era, record.origin);
+void LogStore::StageDeleteOrigin(const DeleteOrigin& record) {
+  const OriginRow row = OriginOf(record.group, record.era, record.origin);
   const auto key = [&](OriginSeq seq) {
     return OriginEntryKey(record.group, record.era, record.origin, seq);
   };
   staged_.push_back(KvDeleteRange{key(Next(row.dropped.seq)), key(Next(row.last.seq))});
-  row.dropped = row.last = record.place;
-  row.skipped = row.is_adopted = true;
+  std::erase_if(StateOf(record.group).origins.origins, [&](const OriginRow& one) {
+    return one.era == row.era && one.origin == row.origin;
+  });
   MarkOriginsMoved(record.group);
 }
 

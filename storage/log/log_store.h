@@ -111,10 +111,10 @@ class LogStore {
   absl::Status StageOtherGeneration(const DropPrefix& record);
   void ResetLogTo(const ResetLog& record);
   void StageReset(const ResetLog& record);
-  OriginRow& OriginOf(GroupId group, std::uint32_t era, OriginId origin);
+  OriginRow& OriginOf(GroupId group, std::uint32_t era, WriterId origin);
   void StageAppendOrigin(const AppendOrigin& record);
   void StageDropOriginPrefix(const DropOriginPrefix& record);
-  void StageAdoptOrigin(const AdoptOrigin& record);
+  void StageDeleteOrigin(const DeleteOrigin& record);
   void StageActInMode(const ActInMode& record);
   void StageDropEra(const DropEra& record);
   void MarkOriginsMoved(GroupId group);

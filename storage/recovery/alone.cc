@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "engine/eventual/collect.h"
 #include "engine/mode/switch.h"
 #include "storage/log/log_store.h"
 #include "storage/mem_kv.h"
@@ -43,27 +44,33 @@ absl::Status LacksNothing(const RecoveredGroup& group) {
     return absl::FailedPreconditionError(
         absl::StrCat("cannot force a new cluster from this node: namespace ", group.group.value(),
                      " lacks entries ", origin.merged.value() + 1, " to ",
-                     origin.dropped.seq.value(), " of origin ", origin.origin.value(),
+                     origin.dropped.seq.value(), " of origin ", Render(origin.origin),
                      " and was waiting for a snapshot; use the data directory of another node"));
   }
   return absl::OkStatus();
 }
 
-bool HasLogsAtCut(const RecoveredGroup& group, std::uint32_t era, const SwitchStep& complete) {
-  VersionVector held;
+// The cut does not list the sealed logs. `released` includes them.
+bool HasLogsAtCut(const RecoveredGroup& group, std::uint32_t era, const SwitchStep& complete,
+                  const VersionVector& released) {
+  std::size_t listed = 0;
   for (const RecoveredOrigin& origin : group.origins) {
-    if (origin.era != era || origin.last.seq == OriginSeq()) continue;
-    if (!complete.ends.empty() &&
-        std::ranges::count(complete.ends, OriginEnd{origin.origin, origin.last}) == 0)
+    const OriginAt last{origin.origin, origin.last.seq};
+    if (origin.era != era || last.seq == OriginSeq()) continue;
+    if (complete.upto.Of(last.origin) == OriginSeq() && released.Holds(last)) continue;
+    if (complete.upto.Of(last.origin) != last.seq ||
+        (!complete.ends.empty() &&
+         std::ranges::count(complete.ends, OriginEnd{origin.origin, origin.last}) == 0))
       return false;
-    held.Raise(origin.origin, origin.last.seq);
+    ++listed;
   }
-  return held == complete.upto;
+  return listed == complete.upto.origins().size();
 }
 
 // A node that a switch has left out passes its end only with a snapshot.
 absl::Status CanCompleteSwitches(const LogStore& log, const RecoveredGroup& group) {
   ModeState mode = group.mode;
+  VersionVector released = group.coverage.covered;
   for (Index at = Next(group.applied.index); at <= group.last; at = Next(at)) {
     const absl::StatusOr<EntryList> read = log.ReadEntries(group.group, at, at, 0);
     if (!read.ok()) return read.status();
@@ -72,12 +79,15 @@ absl::Status CanCompleteSwitches(const LogStore& log, const RecoveredGroup& grou
       if (const std::optional<SwitchMode> request = DecodeSwitchMode(entry.payload.bytes()))
         mode = Decide(*request, at, mode).now;
     }
+    if (entry.kind == EntryKind::kRelease)
+      released.Join(DecodeRelease(entry.payload.bytes()).value_or(Release()).upto);
     if (entry.kind != EntryKind::kSwitchStep) continue;
     const std::optional<SwitchStep> step = DecodeSwitchStep(entry.payload.bytes());
     if (!step) continue;
     const ModeState before = std::exchange(mode, Follow(*step, at, mode));
-    if (mode.era == before.era || before.absent.empty() || HasLogsAtCut(group, before.era, *step))
-      continue;
+    if (mode.era == before.era) continue;
+    const bool is_at_cut = HasLogsAtCut(group, before.era, *step, std::exchange(released, {}));
+    if (is_at_cut || (before.absent.empty() && !step->stores_cut)) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         "cannot force a new cluster from this node: namespace ", group.group.value(),
         " was switched to strong without it, and it was waiting for a snapshot; add --salvage"));

@@ -34,7 +34,7 @@ bool MayRebuild(const RecoveredGroup& group, NodeId self, LostState lost) {
   return lost == LostState::kRebuildFromPeers && members.HasVoterBesides(self);
 }
 
-// What of each origin's log the map holds: never more than the log has, unless the era has ended and its logs were dropped.
+// What of each origin's log the map holds: never more than the log has, unless the log was sealed, or dropped with its era.
 absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group, bool may_rebuild) {
   const VersionVector& held = machine.merged();
   VersionVector known;
@@ -42,16 +42,18 @@ absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group, bool
     const bool now = origin.era == group.mode.era;
     // The state may be of a branch that the log has given up.
     const bool is_replaced = origin.is_adopted && origin.skipped;
-    if (now && !is_replaced) origin.merged = held.Of(origin.origin);
+    if (now && !is_replaced) origin.merged = std::min(held.Of(origin.origin), origin.last.seq);
     if (now) known.Raise(origin.origin, is_replaced ? held.Of(origin.origin) : origin.last.seq);
     if (!may_rebuild && HasGap(group, origin))
       return LossInGroup(group,
-                         absl::StrCat("the log of origin ", origin.origin.value(),
+                         absl::StrCat("the log of origin ", Render(origin.origin),
                                       " was compacted past the last entry in the state store"));
   }
   const bool is_behind = group.applied.index < std::max(group.acted, group.start.entry.index);
-  const bool era_is_dropped = is_behind && known.origins().empty();
-  if (!known.Covers(held) && !(era_is_dropped && may_rebuild))
+  const auto is_in_order = [&](const OriginAt& at) {
+    return known.Holds(at) || (known.Of(at.origin) == OriginSeq() && is_behind && may_rebuild);
+  };
+  if (!std::ranges::all_of(held.origins(), is_in_order))
     return LossInGroup(group, absl::StrCat("the state store holds ", Render(held),
                                            ", but the origin logs hold only ", Render(known)));
   return absl::OkStatus();
@@ -89,6 +91,12 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   group.applied = applied;
   group.mode = machine->mode();
   group.late = machine->meta().late;
+  group.coverage = machine->meta().coverage;
+  if (group.mode.mode == Mode::kEventual) {
+    const absl::StatusOr<MapPage> first =
+        map.Scan(space, Table::kTombstone, {}, std::nullopt, {.rows = 1, .bytes = 1});
+    group.has_tombstones = !first.ok() || !first->rows.empty();
+  }
   group.rows = machine->compared_digest();
   group.next_expiry_ms = machine->next_expiry_ms();
   expired_before_ms = std::max(expired_before_ms, machine->expired_before());

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/catalogue.h"
 #include "engine/raft/quorum.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/scan.h"
 #include "storage/log/log_store.h"
 #include "storage/recovery/salvage_replay.h"
@@ -121,8 +122,10 @@ absl::Status WriteSalvaged(const SalvagedState& state, const LogStart& start, Ma
   }
   KvMeta meta = state.meta;
   meta.applied = start.entry;
-  const MapChange change{Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)};
-  absl::Status status = to.Write(space, {&change, 1});
+  // Every member gets these rows, and the logs that a second merge would read are gone.
+  meta.coverage.redo.clear();
+  if (!meta.coverage.empty()) meta.coverage.covered = meta.merged;
+  absl::Status status = WriteMetaRows(to, space, meta);
   if (status.ok()) status = to.Flush();
   return status.ok() ? VerifyState(to, space) : status;
 }

@@ -75,7 +75,7 @@ std::optional<Stamp> SurvivingLog::StampOf(std::uint32_t era, OriginAt at) const
   return entry ? std::optional(entry->stamp) : std::nullopt;
 }
 
-const RecoveredOrigin* SurvivingLog::Find(std::uint32_t era, OriginId origin) const {
+const RecoveredOrigin* SurvivingLog::Find(std::uint32_t era, WriterId origin) const {
   for (const RecoveredOrigin& one : group->origins) {
     if (one.era == era && one.origin == origin) return &one;
   }
@@ -189,7 +189,7 @@ std::optional<Stamp> MergedLog::StampOf(std::uint32_t era, OriginAt at) const {
   return std::nullopt;
 }
 
-bool MergedLog::HasFork(std::uint32_t era, OriginId origin) const {
+bool MergedLog::HasFork(std::uint32_t era, WriterId origin) const {
   for (const SurvivingLog& one : logs_) {
     const RecoveredOrigin* shorter = one.Find(era, origin);
     if (shorter == nullptr) continue;

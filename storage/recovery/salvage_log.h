@@ -30,7 +30,7 @@ struct SurvivingLog {
   std::optional<Entry> Read(Index index) const;
   std::optional<OriginEntry> Read(std::uint32_t era, OriginAt at) const;
   std::optional<Stamp> StampOf(std::uint32_t era, OriginAt at) const;
-  const RecoveredOrigin* Find(std::uint32_t era, OriginId origin) const;
+  const RecoveredOrigin* Find(std::uint32_t era, WriterId origin) const;
 };
 // Those of the survivors that have the group, which must outlive the result.
 std::vector<SurvivingLog> LogsOfGroup(std::span<const Survivor> survivors, GroupId group);
@@ -55,7 +55,7 @@ class MergedLog {
   OriginSeq NextKept(std::uint32_t era, OriginAt at, OriginSeq limit) const;
   std::optional<Stamp> StampOf(std::uint32_t era, OriginAt at) const;
   // Whether the survivors have different branches of the origin's log.
-  bool HasFork(std::uint32_t era, OriginId origin) const;
+  bool HasFork(std::uint32_t era, WriterId origin) const;
   // Adds the requests that the best log has replaced, unless a committed entry proves that they were never acknowledged.
   void ListReplaced(std::vector<std::string>& losses) const;
   // Adds the removed members that were still in an eventual era before `era`: the switch did not wait for them.

@@ -10,21 +10,22 @@
 namespace quorate {
 
 VersionVector OriginMerge::Known() const {
-  VersionVector known = state_.meta.mode.cut;
+  VersionVector known = state_.meta.mode.cut.Expanded();
   for (const SurvivingLog& log : log_.logs()) {
     for (const RecoveredOrigin& origin : log.group->origins) {
       if (origin.era == era_) known.Raise(origin.origin, origin.last.seq);
     }
   }
   for (const StateCopy& copy : copies_) {
-    if (copy.meta.mode.era == era_) known.Join(copy.meta.merged);
+    if (copy.meta.mode.era == era_) known.Join(copy.meta.merged.Expanded());
   }
   return known;
 }
 
 absl::Status OriginMerge::MergeTo(const VersionVector& target) {
   absl::Status status;
-  for (const OriginAt& last : target.origins()) {
+  const VersionVector all = target.Expanded();
+  for (const OriginAt& last : all.origins()) {
     while (status.ok() && !state_.meta.merged.Holds(last)) status = MergeNext(last);
   }
   return status;
@@ -43,7 +44,7 @@ absl::Status OriginMerge::MergeNext(OriginAt target) {
 
 absl::Status OriginMerge::BridgeGap(OriginAt last) {
   VersionVector& merged = state_.meta.merged;
-  const OriginId origin = last.origin;
+  const WriterId origin = last.origin;
   for (const bool is_intact : {true, false}) {
     for (const StateCopy& copy : copies_) {
       const bool is_ahead =
@@ -57,7 +58,7 @@ absl::Status OriginMerge::BridgeGap(OriginAt last) {
   }
   state_.losses.push_back(
       absl::StrCat(NameOfEntries(merged.Of(origin).value() + 1, last.seq.value()), " of origin ",
-                   origin.value(), " in era ", era_));
+                   Render(origin), " in era ", era_));
   merged.Raise(origin, last.seq);
   return absl::OkStatus();
 }
@@ -68,13 +69,13 @@ absl::Status OriginMerge::MergeForks() {
   for (const OriginAt& last : known.origins()) {
     if (!log_.HasFork(era_, last.origin)) continue;
     status.Update(MergeBranches(last.origin));
-    state_.losses.push_back(absl::StrCat("possibly some writes of origin ", last.origin.value(),
+    state_.losses.push_back(absl::StrCat("possibly some writes of origin ", Render(last.origin),
                                          ", whose log has forked; its branches were merged"));
   }
   return status;
 }
 
-absl::Status OriginMerge::MergeBranches(OriginId origin) {
+absl::Status OriginMerge::MergeBranches(WriterId origin) {
   absl::Status status;
   for (const StateCopy& copy : copies_) status.Update(MergeRows(copy, origin, collected()));
   for (const SurvivingLog& log : log_.logs()) {
@@ -88,10 +89,10 @@ absl::Status OriginMerge::MergeBranches(OriginId origin) {
   return status;
 }
 
-absl::Status OriginMerge::MergeEntry(OriginId origin, const OriginEntry& entry) {
+absl::Status OriginMerge::MergeEntry(WriterId origin, const OriginEntry& entry) {
   EventualWrites writes;
   if (!DecodeWrites(entry.payload.bytes(), writes))
-    return absl::DataLossError(absl::StrCat("origin ", origin.value(), " has a malformed entry"));
+    return absl::DataLossError(absl::StrCat("origin ", Render(origin), " has a malformed entry"));
   RowOverlay rows(state_.store.map, state_.space);
   MergeCounts counts;
   std::vector<MapChange> changes;
@@ -108,13 +109,13 @@ absl::Status OriginMerge::MergeEntry(OriginId origin, const OriginEntry& entry) 
   return state_.store.map.Write(state_.space, changes);
 }
 
-absl::Status OriginMerge::MergeRows(const StateCopy& copy, OriginId origin, Stamp after) {
+absl::Status OriginMerge::MergeRows(const StateCopy& copy, WriterId origin, Stamp after) {
   if (copy.store == nullptr) return absl::OkStatus();
   const auto merge = [&](const MapRow& stored) -> absl::StatusOr<ScanStep> {
     RowView row;
     if (!DecodeRow(stored.value, row)) return ScanStep::kGoOn;
     const Version change = row.changed_by();
-    if (change.era != era_ || change.origin != origin.value() || change.ord <= after.value())
+    if (change.era != era_ || change.origin != origin.origin.value() || change.ord <= after.value())
       return ScanStep::kGoOn;
     RowOverlay rows(state_.store.map, state_.space);
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(stored.key);

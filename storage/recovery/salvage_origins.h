@@ -30,10 +30,10 @@ class OriginMerge {
  private:
   absl::Status MergeNext(OriginAt target);
   absl::Status BridgeGap(OriginAt last);
-  absl::Status MergeBranches(OriginId origin);
-  absl::Status MergeEntry(OriginId origin, const OriginEntry& entry);
+  absl::Status MergeBranches(WriterId origin);
+  absl::Status MergeEntry(WriterId origin, const OriginEntry& entry);
   // The rows that `origin` has changed after this time.
-  absl::Status MergeRows(const StateCopy& copy, OriginId origin, Stamp after);
+  absl::Status MergeRows(const StateCopy& copy, WriterId origin, Stamp after);
   // Tombstones may have been collected up to here.
   Stamp collected() const;
 

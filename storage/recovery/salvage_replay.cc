@@ -8,6 +8,7 @@
 #include "engine/kv/reply.h"
 #include "engine/late/entry.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/meta_rows.h"
 
 namespace quorate {
 
@@ -106,9 +107,11 @@ void SalvageReplay::MergeCut(const VersionVector& cut) {
     if (state_.meta.merged.Holds(last) || has_absentees) continue;
     state_.losses.push_back(absl::StrCat(
         NameOfEntries(state_.meta.merged.Of(last.origin).value() + 1, last.seq.value()),
-        " of origin ", last.origin.value(), ", which the switch to strong has left out"));
+        " of origin ", Render(last.origin), ", which the switch to strong has left out"));
   }
-  state_.meta.merged = cut;
+  VersionVector merged = cut;
+  merged.Resolve(state_.meta.merged);
+  state_.meta.merged = merged;
 }
 
 void SalvageReplay::MergeAll() {
@@ -120,14 +123,16 @@ void SalvageReplay::MergeAll() {
 void SalvageReplay::DecideLateWrites(const SurvivingLog& log, const RecoveredOrigin& held) {
   const LateState& late = state_.meta.late;
   const bool is_open = late.IsOpen(held.era);
-  if (!is_open && ModeOfEra(state_.meta.mode, held.era) == Mode::kEventual) return;
+  if (!is_open && ModeOfEra(state_.meta.mode, held.era) == Mode::kEventual &&
+      !late.Remembers(held.era))
+    return;
   LateWrites writes;
   writes.era = held.era;
   writes.origin = held.origin;
   writes.branch = is_open ? NodeId() : log.survivor->node.identity.node;
-  if (const LateEra* const era = late.Find(held.era))
-    writes.follows = era->CursorOf(held.origin, writes.branch);
-  const OriginPlace cursor = writes.follows;
+  writes.follows = late.CursorOf(held.era, held.origin, writes.branch);
+  const OriginPlace cursor =
+      std::ranges::max(writes.follows, late.CursorOf(held.era, held.origin), {}, &OriginPlace::seq);
   if (held.last.seq < cursor.seq && held.last.stamp < cursor.stamp) return;
   // Of another branch, all entries are decided.
   const bool has_cursor = cursor.seq >= held.dropped.seq &&
@@ -149,7 +154,7 @@ void SalvageReplay::DecideLateWrites(const SurvivingLog& log, const RecoveredOri
   }
   if (lost > 0) {
     state_.losses.push_back(absl::StrCat(lost, " of the late entries of origin ",
-                                         held.origin.value(), " in era ", held.era));
+                                         Render(held.origin), " in era ", held.era));
   }
 }
 
@@ -159,8 +164,7 @@ void SalvageReplay::ForceEra(std::uint32_t era) {
     MergeAll();
     if (is_eventual() && meta.history)
       meta.history->RestartAfter(history::Signed(meta.revision), meta.revision);
-    meta.merged = {};
-    meta.cleanup = {};
+    meta.ClearEra();
     meta.late.fallback = {};
     AdvanceEra(meta.mode, meta.mode.era + 1);
     if (!std::exchange(is_mode_inferred_, true))
@@ -170,8 +174,7 @@ void SalvageReplay::ForceEra(std::uint32_t era) {
 
 void SalvageReplay::Apply(const Entry& entry) {
   if (!machine_ || machine_->meta() != state_.meta) {
-    const MapChange change{Table::kMeta, std::string(kMetaKey), EncodeMeta(state_.meta)};
-    status_.Update(state_.store.map.Write(state_.space, {&change, 1}));
+    status_.Update(WriteMetaRows(state_.store.map, state_.space, state_.meta));
     absl::StatusOr<StateMachine> opened =
         StateMachine::Open(state_.store.map, state_.space, limits_);
     if (!opened.ok()) return status_.Update(opened.status());

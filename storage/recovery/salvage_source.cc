@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/kv/state_machine.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 #include "storage/keys.h"
@@ -77,17 +78,18 @@ absl::StatusOr<StateCopy> InspectCopy(OverlaidStore& store, const MapSpace& spac
                                       const ModeState& birth) {
   StateCopy copy{&store, space};
   // A scan fails on a bad block of any file, but a lookup only if no newer file has the row.
-  const std::string key = TablePrefix(space, Table::kMeta).append(kMetaKey);
-  const std::string sealed = store.base->Get(key).value_or(std::nullopt).value_or("");
-  if (Unseal(key, sealed, SeedOf(store.identity))) {
+  std::string key;
+  for (const std::string_view name : {kEndsKey, kMetaKey}) {
+    key = TablePrefix(space, Table::kMeta).append(name);
+    const std::string sealed = store.base->Get(key).value_or(std::nullopt).value_or("");
+    if (!Unseal(key, sealed, SeedOf(store.identity))) continue;
     if (absl::Status shown = store.kv->Write({KvPut{key, sealed}}); !shown.ok()) return shown;
   }
-  const absl::StatusOr<std::optional<std::string>> row =
-      store.map.Get(space, Table::kMeta, kMetaKey);
-  if (!row.ok()) return row.status();
-  copy.has_meta = DecodeMeta(row->value_or(""), copy.meta);
+  const absl::StatusOr<std::optional<KvMeta>> meta = ReadMetaRows(store.map, space);
+  if (!meta.ok() && !absl::IsDataLoss(meta.status())) return meta.status();
+  copy.has_meta = meta.ok() && meta->has_value();
+  copy.meta = meta.value_or(std::nullopt).value_or(KvMeta());
   if (!copy.has_meta) {
-    copy.meta = {};
     copy.meta.mode = birth;
     // Rows that never had a meta row are an unfinished copy.
     copy.may_be_stale = store.lost.Containing(key) == nullptr;
@@ -120,8 +122,7 @@ absl::Status EstimatePosition(const StateCopy& rows, const RecoveredGroup* log, 
   meta.revision = Revision(std::max(revision, applied.value()) + history::kRecoveryJump);
   const std::uint32_t era = std::max(meta.mode.era, copy.newest.era);
   if (era != meta.mode.era) {
-    meta.merged = {};
-    meta.cleanup = {};
+    meta.ClearEra();
     meta.late.fallback = {};
   }
   AdvanceEra(meta.mode, era);

@@ -7,6 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "engine/rows/meta.h"
+#include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 
@@ -54,6 +55,13 @@ absl::Status ForEachRowOfState(const MapPort& map, const MapSpace& space, TakeCh
   }
   if (meta.row_digest != 0 || meta.session_digest != 0 || history != 0 || late != 0)
     return absl::DataLossError("the rows do not match the digests of their state");
+  if (meta.ends_digest != 0) {
+    const absl::StatusOr<std::optional<std::string>> ends = map.Get(space, Table::kMeta, kEndsKey);
+    if (!ends.ok()) return ends.status();
+    if (!*ends) return absl::DataLossError("the ends of the origin logs are missing");
+    if (absl::Status taken = take({Table::kMeta, std::string(kEndsKey), *ends}); !taken.ok())
+      return taken;
+  }
   return stored ? take({Table::kMeta, std::string(kMetaKey), stored}) : absl::OkStatus();
 }
 

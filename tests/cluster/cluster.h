@@ -181,15 +181,19 @@ class Cluster {
       group.applied = machine->applied();
       group.mode = machine->mode();
       group.late = machine->meta().late;
+      group.coverage = machine->meta().coverage;
+      group.has_tombstones =
+          !node.map.Scan(machine->space(), Table::kTombstone, {}, {}, {1, 1})->rows.empty();
       group.rows = machine->row_digest();
       group.next_expiry_ms = machine->next_expiry_ms();
       recovered.expired_before_ms =
           std::max(recovered.expired_before_ms, machine->expired_before());
       for (RecoveredOrigin& origin : group.origins) {
-        if (origin.era == group.mode.era && !(origin.is_adopted && origin.skipped))
-          origin.merged = machine->merged().Of(origin.origin);
+        if (origin.era == group.mode.era)
+          origin.merged = std::min(machine->merged().Of(origin.origin), origin.last.seq);
       }
     }
+    recovered.boot_nonce = ++boots_;
     node.ports = std::make_unique<Ports>(*this, id);
     node.host = std::make_unique<Host>(recovered, options_,
                                        HostPorts{node.log, *node.ports, *node.ports, *node.ports});
@@ -424,6 +428,7 @@ class Cluster {
   std::map<std::pair<GroupId, Index>, Term> committed_;
   std::map<std::pair<GroupId, Index>, Digest> digests_;
   std::uint64_t sessions_made_ = 0;
+  std::uint32_t boots_ = 0;
   RequestId last_request_;
   Now now_{.mono = {1'000'000'000}, .wall = {1'700'000'000'000'000'000}};
 };

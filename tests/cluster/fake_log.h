@@ -52,7 +52,7 @@ class FakeLog final : public LogPort {
   }
 
   // Makes an entry unreadable until it is written again. Origin 0: of the Raft log.
-  void Damage(GroupId group, std::uint64_t number, OriginId origin = {}) {
+  void Damage(GroupId group, std::uint64_t number, WriterId origin = {}) {
     damaged_.emplace(group, origin, number);
   }
   bool is_damaged() const { return !damaged_.empty(); }
@@ -153,8 +153,7 @@ class FakeLog final : public LogPort {
                                      .last = PlaceOf(log, log.size()),
                                      .merged = {},
                                      .era = of.first,
-                                     .skipped = log.skipped,
-                                     .is_adopted = log.is_adopted});
+                                     .skipped = log.skipped});
       recovered.acted = group.acted;
       out.groups.push_back(std::move(recovered));
     }
@@ -174,14 +173,13 @@ class FakeLog final : public LogPort {
     OriginPlace before;  // the first one
     std::vector<OriginEntry> entries;
     bool skipped = false;
-    bool is_adopted = false;
     std::uint64_t size() const { return before.seq.value() + entries.size(); }
   };
   struct Group {
     HardState hard;
     LogStart start;
     std::map<Index, Entry> entries;
-    std::map<std::pair<std::uint32_t, OriginId>, OriginEntries> origins;  // by era
+    std::map<std::pair<std::uint32_t, WriterId>, OriginEntries> origins;  // by era
     Index acted;
   };
   static OriginPlace PlaceOf(const OriginEntries& log, std::uint64_t count) {
@@ -200,7 +198,7 @@ class FakeLog final : public LogPort {
     bool is_removed = false;
     std::map<GroupId, Group> groups;
   };
-  void Mend(GroupId group, OriginId origin, std::uint64_t first, std::size_t count) {
+  void Mend(GroupId group, WriterId origin, std::uint64_t first, std::size_t count) {
     damaged_.erase(damaged_.lower_bound({group, origin, first}),
                    damaged_.lower_bound({group, origin, first + count}));
   }
@@ -208,57 +206,58 @@ class FakeLog final : public LogPort {
     Image image;
     for (const std::vector<LogRecord>& batch : batches_) {
       for (const LogRecord& record : batch) {
-        std::visit(
-            Match{
-                [&](const BootRecord& r) { image.boot = r.boot; },
-                [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
-                [&](const MarkRemoved&) { image.is_removed = true; },
-                [](const SetPastBoots&) {},  // only links read them
-                [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
-                [&](const TruncateSuffix& r) {
-                  auto& entries = image.groups[r.group].entries;
-                  entries.erase(entries.lower_bound(r.from), entries.end());
-                },
-                [&](const AppendEntries& r) {
-                  Index at = r.first;
-                  for (const Entry& entry : r.entries) {
-                    image.groups[r.group].entries[at] = entry;
-                    at = Next(at);
-                  }
-                },
-                [&](const DropPrefix& r) {
-                  Group& group = image.groups[r.group];
-                  group.start = r.start;
-                  group.entries.erase(group.entries.begin(),
-                                      group.entries.upper_bound(r.start.entry.index));
-                },
-                [&](const ResetLog& r) {
-                  image.groups[r.group].start = r.start;
-                  image.groups[r.group].entries.clear();
-                },
-                [&](const AppendOrigin& r) {
-                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                  REQUIRE(r.first.value() == log.size() + 1);
-                  log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
-                },
-                [&](const DropOriginPrefix& r) {  // what it has, this log keeps
-                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                  if (r.skips) log = {r.upto, {}, true, log.is_adopted};
-                  log.skipped = r.skips;
-                },
-                [&](const AdoptOrigin& r) {
-                  image.groups[r.group].origins[{r.era, r.origin}] = {r.place, {}, true, true};
-                },
-                [](const RepairEntries&) {},
-                [](const RepairOrigin&) {},
-                [&](const DropGroup& r) { image.groups.erase(r.group); },
-                [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
-                [&](const DropEra& r) {
-                  std::erase_if(image.groups[r.group].origins,
-                                [&](const auto& one) { return one.first.first == r.era; });
-                },
-            },
-            record);
+        std::visit(Match{
+                       [&](const BootRecord& r) { image.boot = r.boot; },
+                       [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
+                       [&](const MarkRemoved&) { image.is_removed = true; },
+                       [](const SetPastBoots&) {},  // only links read them
+                       [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
+                       [&](const TruncateSuffix& r) {
+                         auto& entries = image.groups[r.group].entries;
+                         entries.erase(entries.lower_bound(r.from), entries.end());
+                       },
+                       [&](const AppendEntries& r) {
+                         Index at = r.first;
+                         for (const Entry& entry : r.entries) {
+                           image.groups[r.group].entries[at] = entry;
+                           at = Next(at);
+                         }
+                       },
+                       [&](const DropPrefix& r) {
+                         Group& group = image.groups[r.group];
+                         group.start = r.start;
+                         group.entries.erase(group.entries.begin(),
+                                             group.entries.upper_bound(r.start.entry.index));
+                       },
+                       [&](const ResetLog& r) {
+                         image.groups[r.group].start = r.start;
+                         image.groups[r.group].entries.clear();
+                       },
+                       [&](const AppendOrigin& r) {
+                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                         REQUIRE(r.first.value() == log.size() + 1);
+                         log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
+                       },
+                       [&](const DropOriginPrefix& r) {  // what it has, this log keeps
+                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                         if (r.skips) log = {r.upto, {}, true};
+                         if (log.size() < r.upto.seq.value())
+                           log = {r.upto, {}};  // a sealed log continues
+                         log.skipped = r.skips;
+                       },
+                       [&](const DeleteOrigin& r) {
+                         image.groups[r.group].origins.erase({r.era, r.origin});
+                       },
+                       [](const RepairEntries&) {},
+                       [](const RepairOrigin&) {},
+                       [&](const DropGroup& r) { image.groups.erase(r.group); },
+                       [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
+                       [&](const DropEra& r) {
+                         std::erase_if(image.groups[r.group].origins,
+                                       [&](const auto& one) { return one.first.first == r.era; });
+                       },
+                   },
+                   record);
       }
     }
     return image;
@@ -268,7 +267,7 @@ class FakeLog final : public LogPort {
   std::size_t durable_ = 0;
   std::size_t first_of_boot_ = 0;
   static constexpr std::size_t boot_base_ = 0;
-  std::set<std::tuple<GroupId, OriginId, std::uint64_t>> damaged_;
+  std::set<std::tuple<GroupId, WriterId, std::uint64_t>> damaged_;
   std::vector<ReadLog> reads_;
   std::vector<ReadOrigin> origin_reads_;
 };

@@ -129,7 +129,7 @@ TEST(Absence, OutsideTheCutItTakesASnapshotAndHasNotDiverged) {
   EXPECT_TRUE(outage.Has(kB, "late"));
 }
 
-TEST(Absence, AShortCopyIsSubmittedOnlyIfItIsOfAForgottenBranch) {
+TEST(Absence, ACopyIsSubmittedOnlyIfItsWriterHasForgottenIt) {
   for (const bool is_restored : {false, true}) {
     SCOPED_TRACE(is_restored);
     Outage outage;

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "engine/eventual/era_members.h"
-#include "engine/eventual/own_entries.h"
 #include "engine/eventual/token.h"
 #include "tests/cluster/cluster.h"
 
@@ -404,7 +403,7 @@ TEST_F(Eventual, WhoeverWaitsIsToldWhenTheNamespaceGoes) {
 struct LoneEra {
   template <class Act>
   EraOut Step(bool verified, const Act& act) {
-    std::vector<OriginId> writers;
+    std::vector<WriterId> writers;
     for (const NodeId member : members)
       writers.push_back(OriginId(static_cast<OriginId::rep>(member.value())));
     EraOut out;
@@ -433,71 +432,6 @@ struct LoneEra {
   EraOptions options = {};
   MonoTime now{1};
 };
-
-TEST(EraAlone, RefusesAStateThatMayHaveAnotherBranchOfItsFormerOrigin) {
-  const OriginId former(1);
-  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
-  const RecoveredOrigin log{.origin = former, .dropped = {}, .last = last, .merged = last.seq};
-  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
-  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
-  const auto accepts = [&](const OriginPlace& tip) {
-    const EraHave report{.have = {}, .tips = {{former, tip}}};
-    lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-    return lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB,
-                                              {true, [](OriginId) { return true; }});
-  };
-  EXPECT_FALSE(accepts({OriginSeq(4), Stamp(40), Digest{2}}));
-  EXPECT_TRUE(accepts(last));
-}
-
-TEST(EraAlone, AnOlderOrUncachedTipDoesNotShowTheBranchOfAState) {
-  const OriginId origin(1);
-  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
-  const RecoveredOrigin log{.origin = origin, .dropped = {}, .last = last, .merged = last.seq};
-  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
-  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
-  VersionVector state;
-  state.Raise(origin, OriginSeq(6));
-  EXPECT_FALSE(HasTipsUpTo(lone.era.logs(), lone.era.reports(), kB, state));
-  for (const std::uint64_t seq : {5U, 6U, 10U}) {
-    const OriginPlace tip = seq == 10 ? last : OriginPlace{OriginSeq(seq), Stamp(seq), Digest{2}};
-    const EraHave report{.have = {}, .tips = {{origin, tip}}};
-    lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-    EXPECT_EQ(HasTipsUpTo(lone.era.logs(), lone.era.reports(), kB, state), seq == 10);
-  }
-}
-
-TEST(EraAlone, OnlyALearnerAcceptsAStateOfAnOlderBranch) {
-  const OriginId forked(1);
-  const OriginPlace last{OriginSeq(10), Stamp(70), Digest{1}};
-  const RecoveredOrigin log{.origin = forked, .dropped = {}, .last = last, .merged = last.seq};
-  LoneEra lone{Era(kA, OriginId(3), 0, {log}, Stamp()), {kA, kB}};
-  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
-  const EraHave report{.have = {}, .tips = {{forked, {last.seq, Stamp(40), Digest{2}}}}};
-  lone.Step(true, [&](EraContext& context) { lone.era.OnMessage(context, kB, report); });
-  const auto is_own = [](OriginId) { return false; };
-  EXPECT_FALSE(
-      lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB, {true, is_own}));
-  EXPECT_TRUE(lone.era.branches().AcceptsStateOf(lone.era.logs(), lone.era.reports(), kB,
-                                                 {true, is_own, /*is_voter=*/false}));
-}
-
-TEST(EraAlone, AWriteWaitsUntilRepublishedEntriesAreMerged) {
-  const OriginId own(3);
-  LoneEra lone{Era(kA, own, 0, {}, Stamp()), {kA, kB}};
-  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
-  const EraOut before = lone.Step(true, [&](EraContext& context) {
-    context.own = own;
-    const OriginEntry entry{Stamp(1), {}};
-    Republish(context, lone.era.core(), lone.era.writes(), {&entry, 1});
-    lone.era.OnPersisted(context.write);
-    lone.era.OnWrite(context, {RequestId(1), {}, kOneCopy, {}, context.now + Seconds(1)});
-  });
-  EXPECT_TRUE(before.prepares.empty());
-  const EraOut after = lone.Step(
-      true, [&](EraContext& context) { lone.era.OnMerged(context, own, OriginSeq(1), {}); });
-  EXPECT_EQ(after.prepares.size(), 1U);
-}
 
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
 TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {

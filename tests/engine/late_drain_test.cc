@@ -8,7 +8,6 @@
 #include <numeric>
 #include <set>
 
-#include "engine/late/place_query.h"
 #include "tests/engine/replica_fixture.h"
 
 namespace quorate {
@@ -101,13 +100,6 @@ class DrainBed {
     Step(MapFlushed{std::exchange(flush_, {}),
                     {{kGroup, Generation(1), Index(last_.value() - missed)}}});
   }
-  // The peer replies to a query about the end of `kCopy`.
-  void ReplyWithPlace(std::uint32_t peer, bool can_tell) {
-    const OriginPlace last = logs_.at(kCopy).last();
-    RepairReply reply{PlaceQuery(kCopy, last.seq), RepairVerdict::kInState, Term(1)};
-    if (can_tell) reply.batch.before = last;
-    Serve(node_->From(peer, reply));
-  }
   LateBacklog Pending() const { return node_->replica().late().Pending(kGroup); }
 
   Options options = ReplicaFixture::DefaultOptions();
@@ -116,11 +108,9 @@ class DrainBed {
   std::deque<LateEntry> proposed;
   DrainStamps decided;
   std::vector<LogRecord> deletions;
-  std::size_t queries_to_third = 0;
 
  private:
   void Serve(const Effects& effects) {
-    queries_to_third += ReplicaFixture::Sent<RepairRequest>(effects, 3).size();
     for (const Forward& forward : ReplicaFixture::Sent<Forward>(effects, 2))
       proposed.push_back(
           DecodeLateEntry(forward.requests.front().payload.bytes()).value_or(CancelDebts()));
@@ -242,25 +232,8 @@ TEST(LateDrainStep, FollowsAnotherHolder) {
     bed.Hold(DrainBed::kCopy, StampsBetween(1, 7));
     bed.ApplyAll();
     EXPECT_EQ(bed.decided, ahead < 7 ? StampsBetween(ahead + 1, 7) : DrainStamps());
-    if (ahead > 7) bed.ReplyWithPlace(3, true);
     EXPECT_EQ(bed.Pending().entries, 0U);
   }
-}
-
-TEST(LateDrainStep, KeepsAShortCopyUntilAMajorityCannotCompareIt) {
-  DrainBed bed;
-  bed.Decided(DrainBed::kCopy, {1, 2, 3});
-  bed.Hold(DrainBed::kCopy, {1, 2});
-  bed.Boot();
-  bed.Pass(Seconds(5));
-  bed.ReplyWithPlace(2, false);
-  bed.queries_to_third = 0;
-  for (int i = 0; i < 10; ++i) bed.Pass(bed.options.resend);
-  EXPECT_EQ(bed.queries_to_third, 1U);
-  EXPECT_EQ(bed.Pending().entries, 2U);
-  bed.Pass(bed.options.resend);
-  EXPECT_EQ(bed.Pending().entries, 0U);
-  EXPECT_TRUE(bed.proposed.empty());
 }
 
 TEST(LateDrainStep, SettlesAFallbackDebtAndKeepsLogsForAnAbsentee) {

@@ -59,7 +59,7 @@ engine_tests = [
   'route_test',
   'shared_faults_test',
   'state_rebuild_test',
-  'fork_test',
+  'restore_test',
   'late_drain_test',
   'history_spans_test',
   'history_test',

@@ -27,7 +27,7 @@ DATA_LAYERS = ['rows', 'history', 'kv']
 # The directories of the engine that include each other. Remove a pair once it no longer does; never add one.
 MUTUAL_INCLUDES = {
     ('eventual', 'raft'), ('eventual', 'rows'),
-    ('late', 'mode'), ('late', 'raft'), ('late', 'repair'), ('late', 'replica'), ('late', 'rows'),
+    ('late', 'mode'), ('late', 'raft'), ('late', 'replica'), ('late', 'rows'),
     ('mode', 'raft'), ('peer', 'raft'), ('raft', 'repair'), ('raft', 'rows'), ('raft', 'time'),
 }
 # The parts of engine/replica/, with the stems of their files.
@@ -46,7 +46,7 @@ REPLICA_PARTS = {
 }
 REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem in stems}
 # The stems of the files in engine/late/ that belong to the core: the replicated state.
-LATE_CORE = {'applier', 'codec', 'entry', 'state', 'table'}
+LATE_CORE = {'applier', 'codec', 'cursor_table', 'entry', 'state', 'table'}
 # The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
 ENGINE_LAYERS = [
     {'base'},

@@ -74,10 +74,12 @@ inline Configuration AnyConfiguration() {
   return configuration;
 }
 
+inline WriterId AnyWriter() { return {Any<OriginId>(), AnyFlag() ? Any<BootId>() : BootId()}; }
+
 inline VersionVector AnyVector() {
   VersionVector vector;
-  for (std::size_t left = AnySize(4); left > 0; --left)
-    vector.Raise(Any<OriginId>(), Any<OriginSeq>());
+  for (std::size_t left = AnySize(4); left > 0; --left) vector.Raise(AnyWriter(), Any<OriginSeq>());
+  if (AnyFlag()) vector.Join(VersionVector(std::make_shared<SealedLogs>(Any<Index>())));
   return vector;
 }
 
@@ -188,7 +190,7 @@ inline ForwardReply AnyForwardReply() {
 }
 
 inline LogPosition AnyLogPosition() {
-  return {static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(), AnyU64(), Any<Term>()};
+  return {static_cast<std::uint32_t>(AnyU64()), AnyWriter(), AnyU64(), Any<Term>()};
 }
 inline OriginEntry AnyOriginEntry() { return {Any<Stamp>(), AnyPayload()}; }
 inline OriginPlace AnyOriginPlace() { return {Any<OriginSeq>(), Any<Stamp>(), Digest{AnyU64()}}; }
@@ -202,7 +204,7 @@ inline EraGossip AnyGossip() {
   EraGossip gossip{static_cast<std::uint32_t>(AnyU64()), EraAsk{AnyU64()}};
   switch (AnySize(4)) {
     case 0: {
-      EraEntries entries{Any<OriginId>(), AnyOriginPlace(), {}, AnyFlag()};
+      EraEntries entries{AnyWriter(), AnyOriginPlace(), {}, AnyFlag()};
       for (std::size_t left = AnySize(3); left > 0; --left)
         entries.entries.push_back(AnyOriginEntry());
       gossip.message = std::move(entries);
@@ -214,12 +216,16 @@ inline EraGossip AnyGossip() {
       if (AnyFlag()) std::get<EraHave>(gossip.message).refresh_floor = AnyVector();
       if (AnyFlag()) std::get<EraHave>(gossip.message).adoptions = AnyU64();
       if (AnyFlag()) {
+        std::get<EraHave>(gossip.message).writer = {Any<OriginId>(), BootId(1 + AnySize(1000))};
+        std::get<EraHave>(gossip.message).writers = Digest{AnyU64()};
+      }
+      if (AnyFlag()) {
         std::get<EraHave>(gossip.message).progress = {
-            {Any<NodeId>(), Any<OriginId>(), Any<OriginSeq>(), Any<Stamp>()}};
+            {Any<NodeId>(), AnyWriter(), Any<OriginSeq>(), Any<Stamp>()}};
       }
       for (std::size_t left = AnySize(2); left > 0; --left) {
         const OriginPlace last{OriginSeq(1 + AnySize(1000)), Any<Stamp>(), Digest{AnyU64()}};
-        std::get<EraHave>(gossip.message).tips.push_back({Any<OriginId>(), last, AnyFlag()});
+        std::get<EraHave>(gossip.message).tips.push_back({AnyWriter(), last, AnyFlag()});
       }
       break;
     case 2:

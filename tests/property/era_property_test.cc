@@ -185,7 +185,7 @@ class Town {
     node.flushed = node.merged;
     node.flushed_collected = node.collected;
     Step(node, [&](EraContext& context) {
-      node.era->trimmer().OnFlushed(context, node.era->core().logs, node.era->branches().forks());
+      node.era->trimmer().OnFlushed(context, node.era->core().logs, node.era->forks());
     });
   }
   void Pass(Duration span) {

@@ -106,84 +106,20 @@ TEST_F(EraChecks, ARefreshMayRepeatOnlyTheInjectedBitFlip) {
   EXPECT_EQ(found(), "CONN-6");
 }
 
-// B holds A's entry 1. A has forgotten it, and has made another.
-class ForkChecks : public EraChecks {
- protected:
-  ForkChecks() {
-    Make();
-    Append(kB, 2, 1, PutEntry(70, "k", "v"));
-    eras.OnDurable(kB, PersistSeq(2));
-    eras.OnRestored(kA, {kCarts, 0}, {}, {});
-    eras.OnBoot(kA, {});
-    eras.OnStepBegin(true);
-    Append(kA, 3, 1, PutEntry(80, "k", "w"));
-    eras.OnDurable(kA, PersistSeq(3));
-    eras.OnStepBegin(false);
-  }
-  void Republish(const OriginEntry& entry) {
-    eras.OnWrite(kA, PersistSeq(4), AppendOrigin{kCarts, 0, OriginId(4), OriginSeq(1), {entry}});
-  }
-  void Adopt() {
-    const Digest chain = ChainOf({}, OriginSeq(1), PutEntry(70, "k", "v"));
-    eras.OnWrite(kA, PersistSeq(5), AdoptOrigin{kCarts, 0, kOne, {OriginSeq(1), Stamp(70), chain}});
-  }
-};
-
-TEST_F(ForkChecks, ARepairThatRepublishesFirstPasses) {
-  EXPECT_FALSE(eras.AreOnOneBranch({kCarts, 0}, {kA, kB}));
-  Republish(PutEntry(80, "k", "w"));
-  Adopt();
-  EXPECT_EQ(found(), "");
-  EXPECT_TRUE(eras.AreOnOneBranch({kCarts, 0}, {kA, kB}));
-}
-
-TEST_F(ForkChecks, ARepairMovesAnOwedEntryToTheLogOfItsCopy) {
-  const OriginAt first{kOne, OriginSeq(1)};
-  const Eras::Owed older{first, PutEntry(70, "k", "v"), kA, {kB}};
-  const Eras::Owed newer{first, PutEntry(80, "k", "w"), kA, {kA}};
-  EXPECT_TRUE(eras.PrefixKeeps(kB, {kCarts, 0}, first, older));
-  EXPECT_FALSE(eras.PrefixKeeps(kA, {kCarts, 0}, first, older));
-  EXPECT_TRUE(eras.PrefixKeeps(kA, {kCarts, 0}, first, newer));
-  Republish(newer.entry);
-  Adopt();
-  EXPECT_FALSE(eras.PrefixKeeps(kA, {kCarts, 0}, first, newer));
-  EXPECT_TRUE(eras.PrefixKeeps(kA, {kCarts, 0}, {OriginId(4), OriginSeq(1)}, newer));
-}
-
-TEST_F(ForkChecks, ABranchIsNotGivenUpWithItsWrites) {
-  Adopt();
-  EXPECT_EQ(found(), "FORK-1");
-}
-
-TEST_F(ForkChecks, ANumberPastTheOlderBranchNamesTheNewerOne) {
-  const OriginEntry second = PutEntry(81, "l", "x");
-  eras.OnStepBegin(true);
-  Append(kA, 4, 2, second);
-  eras.OnStepBegin(false);
-  Republish(second);
-  eras.OnDurable(kA, PersistSeq(4));
-  EXPECT_FALSE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(2)}));
-  eras.OnWrite(kB, PersistSeq(3), AppendOrigin{kCarts, 0, OriginId(4), OriginSeq(1), {second}});
-  eras.OnDurable(kB, PersistSeq(3));
-  EXPECT_TRUE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(2)}));
-  EXPECT_FALSE(eras.HoldsOrLost(kB, {kCarts, 0}, {kOne, OriginSeq(3)}));
-  EXPECT_EQ(found(), "");
-  eras.OnWrite(kA, PersistSeq(5), DropOriginPrefix{kCarts, 0, kOne, {OriginSeq(2), Stamp(81), {}}});
-  EXPECT_EQ(found(), "SW-17");  // the third member has neither the entry nor its copy
-}
-
-TEST_F(ForkChecks, ACopyKeepsItsTimestamp) {
-  Republish(PutEntry(90, "k", "w"));
+TEST_F(EraChecks, ALogThatIsNotSealedIsNotDeleted) {
+  Make();
+  eras.OnWrite(kA, PersistSeq(3), DeleteOrigin{kCarts, 0, kOne});
   EXPECT_EQ(found(), "FORK-2");
 }
 
-TEST_F(ForkChecks, TheOtherBranchIsNoCopy) {
-  Ask(kA, 1, RequestKind::kWrite, EncodeCommand(Put{"k", "w"}));
-  Tell(kA, 1, Shows({0, 80, 1}, std::nullopt), Vector(1));
-  EXPECT_EQ(found(), "");
-  Ask(kA, 2, RequestKind::kWrite, EncodeCommand(Put{"k", "w"}), {}, Copies(2));
-  Tell(kA, 2, Shows({0, 80, 1}, std::nullopt), Vector(1));
-  EXPECT_EQ(found(), "SW-7");
+TEST_F(EraChecks, ARestoredNodeMayNotReuseASequenceNumber) {
+  Make();
+  Append(kB, 2, 1, PutEntry(70, "k", "v"));
+  eras.OnDurable(kB, PersistSeq(2));
+  eras.OnRestored(kA, kCarts, {}, {});
+  eras.OnBoot(kA, {});
+  Append(kA, 3, 1, PutEntry(80, "k", "w"));
+  EXPECT_EQ(found(), "SW-20");
 }
 
 // Only A holds a write that it has acknowledged.

@@ -133,20 +133,13 @@ TEST(StepRules, ARoundEndsWithItsLink) {
   EXPECT_EQ(c.PretendToSend(reply), "STEP-6");
 }
 
-TEST(StepRules, AForkMustBeNoticedAndItsLogKept) {
-  for (const bool is_noticed : {false, true}) {
-    Checked c(InMode(Mode::kEventual));
-    c.verdicts.exemptions().Grant(Exempt::kForkedLog, kGroup, "");
-    c.Step(c.EntryFromPeer());
-    const OriginPlace other{OriginSeq(1), Stamp(2), {}};
-    const Input tip =
-        c.FromPeer(EraGossip{0, EraHave{.have = {}, .tips = {{kPeersOrigin, other}}}});
-    if (is_noticed) c.Step(tip);
-    EXPECT_EQ(is_noticed
-                  ? c.PretendToWrite(tip, DropOriginPrefix{kGroup, 0, kPeersOrigin, other, true})
-                  : c.Pretend(tip, {}),
-              "STEP-7");
-  }
+TEST(StepRules, NoLogMayFork) {
+  Checked c(InMode(Mode::kEventual));
+  c.Step(c.EntryFromPeer());
+  const OriginPlace other{OriginSeq(1), Stamp(2), {}};
+  c.Step(c.FromPeer(EraGossip{0, EraHave{.have = {}, .tips = {{kPeersOrigin, other}}}}));
+  ASSERT_TRUE(c.verdicts.found());
+  EXPECT_EQ(c.verdicts.first()->id, "FORK-1");
 }
 
 TEST(StepRules, ARepairReplyMustBeTrue) {

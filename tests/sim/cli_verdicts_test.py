@@ -91,19 +91,18 @@ class VerdictsTest(unittest.TestCase):
             self.assertEqual('known limits lost-quorum 2' in self.simulate('run s.json --seeds 2 --first-seed 1'), bool(limits))
 
     def test_a_known_loss_is_named_and_is_no_plain_pass(self):
-        # Nodes 1 and 2 compact the new branch while node 3, which holds the old one, is away.
-        self.write(cluster={'options': {'heartbeat': '50ms', 'election_timeout': ['150ms', '300ms'], 'snapshot_every': 4, 'log_keep': 0}},
-                   workload={'clients': 6, 'rate': '60/s', 'keys': 1000, 'timeout': '200ms', 'ops': {'put': 1}}, schedule=[
-            {'at': '600ms', 'do': 'switch_mode', 'to': 'eventual'}, {'at': '1s', 'do': 'image', 'node': 1},
-            {'at': '1001ms', 'do': 'isolate', 'node': 2, 'for': '300ms'},
-            {'at': '1299ms', 'do': 'partition', 'groups': [[1, 2], [3]], 'for': '3500ms'},
-            {'at': '1300ms', 'do': 'crash', 'node': 1, 'lose': 'origins', 'for': '10ms'}])
+        # Node 3 first meets node 2, which has not heard it since the copy.
+        self.write(cluster={'options': {'heartbeat': '50ms', 'election_timeout': ['150ms', '300ms']}}, budget={'over_budget': True},
+                   workload={'clients': 3, 'rate': '60/s', 'keys': 5}, schedule=[
+            {'at': '700ms', 'do': 'transfer', 'to': 1}, {'at': '1s', 'do': 'image', 'node': 3},
+            {'at': '900ms', 'do': 'isolate', 'node': 2, 'for': '2100ms'}, {'at': '3s', 'do': 'crash', 'node': 1, 'for': '1s'},
+            {'at': '3s', 'do': 'old_image', 'node': 3, 'for': '50ms'}])
         report = self.report(seeds=1)
-        self.assertEqual((report['known_losses'], report['findings'][0]['known_loss']), ({'fork-start': 1}, 'fork-start'))
+        self.assertEqual((report['known_losses'], report['findings'][0]['known_loss']), ({'unheard-copy': 1}, 'unheard-copy'))
         said = self.simulate('run s.json --seeds 1 --first-seed 1')
-        self.assertRegex(said, '(?ms)^result +KNOWN LOSS.*^known losses fork-start 1')
+        self.assertRegex(said, '(?ms)^result +KNOWN LOSS.*^known losses unheard-copy 1')
         self.assertNotRegex(said, 'PASS|the data exists')
-        self.assertRegex(self.simulate('replay s.json --seed 1'), 'verdict +excused, with the KNOWN LOSS fork-start')
+        self.assertRegex(self.simulate('replay s.json --seed 1'), 'verdict +excused, with the KNOWN LOSS unheard-copy')
 
     def test_a_dead_spare_is_no_excuse(self):
         self.write(time={'horizon': '4s'}, cluster={'nodes': 4, 'spares': 1},

@@ -122,7 +122,7 @@ inline Input InputOfKind(std::size_t kind) {
       return LogRead{Any<PortRequest>(), Any<GroupId>(), Any<Index>(), AnyEntries(), AnyFlag()};
     case 8:
       return OriginRead{Any<PortRequest>(), Any<GroupId>(),   static_cast<std::uint32_t>(AnyU64()),
-                        Any<OriginId>(),    AnyOriginPlace(), AnyOriginEntries(),
+                        AnyWriter(),        AnyOriginPlace(), AnyOriginEntries(),
                         AnyFlag()};
     case 9:
       return AnyApplied();
@@ -138,7 +138,7 @@ inline Input InputOfKind(std::size_t kind) {
                         AnyWasteEnd(), AnyFlag()};
     case 13:
       return Merged{Any<GroupId>(),   static_cast<std::uint32_t>(AnyU64()),
-                    Any<OriginId>(),  Any<OriginSeq>(),
+                    AnyWriter(),      Any<OriginSeq>(),
                     AnyFlag(),        Any<Generation>(),
                     Digest{AnyU64()}, AnyU64()};
     case 14:
@@ -202,7 +202,7 @@ inline RecoveredGroup AnyRecoveredGroup() {
           Some<std::vector<RecoveredOrigin>>(2,
                                              [] {
                                                return RecoveredOrigin{
-                                                   Any<OriginId>(),
+                                                   AnyWriter(),
                                                    AnyOriginPlace(),
                                                    AnyOriginPlace(),
                                                    Any<OriginSeq>(),
@@ -241,12 +241,12 @@ inline LogRecord RecordOfKind(std::size_t kind) {
     case 5:
       return ResetLog{Any<GroupId>(), AnyLogStart()};
     case 6:
-      return AppendOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
+      return AppendOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), AnyWriter(),
                           Any<OriginSeq>(), AnyOriginEntries()};
     case 7:
       return DropOriginPrefix{Any<GroupId>(),
                               static_cast<std::uint32_t>(AnyU64()),
-                              Any<OriginId>(),
+                              AnyWriter(),
                               {Any<OriginSeq>(), Any<Stamp>(), Digest{AnyU64()}},
                               AnyFlag()};
     case 8:
@@ -262,11 +262,10 @@ inline LogRecord RecordOfKind(std::size_t kind) {
     case 13:
       return RepairEntries{Any<GroupId>(), Any<Index>(), Some<std::vector<Entry>>(4, AnyEntry)};
     case 14:
-      return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
+      return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), AnyWriter(),
                           AnyOriginPlace(), AnyOriginEntries()};
     case 15:
-      return AdoptOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
-                         AnyOriginPlace()};
+      return DeleteOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), AnyWriter()};
     case 16:
       return SetPastBoots{Some<std::vector<Watermark>>(3, AnyWatermark)};
     default:
@@ -295,7 +294,7 @@ inline rebuild::Operation AnyRebuildOperation() {
                                                rebuild::SetTarget{AnyPayload(), AnyFlag()},
                                                rebuild::Fill{AnyPayload()},
                                                rebuild::Replay{{AnyEntry()}},
-                                               rebuild::Merge{Any<OriginId>(), {AnyOriginEntry()}},
+                                               rebuild::Merge{AnyWriter(), {AnyOriginEntry()}},
                                                rebuild::Verify{},
                                                rebuild::Discard{},
                                                rebuild::TakeRows{AnyPayload()},
@@ -349,14 +348,14 @@ inline Effect EffectOfKind(std::size_t kind) {
           AnyPayload()};
     case 14:
       return MergeEntries{Any<GroupId>(),    static_cast<std::uint32_t>(AnyU64()),
-                          Any<PersistSeq>(), Any<OriginId>(),
+                          Any<PersistSeq>(), AnyWriter(),
                           Any<OriginSeq>(),  AnyOriginEntries(),
                           Any<Generation>()};
     case 15:
       return ReadOrigin{Any<PortRequest>(),
                         Any<GroupId>(),
                         static_cast<std::uint32_t>(AnyU64()),
-                        Any<OriginId>(),
+                        AnyWriter(),
                         Any<OriginSeq>(),
                         Any<OriginSeq>(),
                         AnyU64()};

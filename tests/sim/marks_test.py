@@ -15,9 +15,9 @@ REACHED = re.compile(r'\bSOMETIMES\s*\((?:[^;"]|"(?=[^"]*"\s*,))*?,\s*"([^"]+)"\
 CALLED = re.compile(r'\b(?:SOMETIMES|ReachMark)\s*\(|\bMark\s*\(\s*shared_?\s*,')
 # Where the three are declared, not called.
 DECLARATIONS = {'engine/base/check.h', 'engine/base/check.cc', 'sim/shared/shared.h'}
-BEYOND_THE_STANDARD_SUITE = {'fork.beyond_repair', 'mode.ended_with_other_rows', 'repair.restart_for_given_up_state',
-                             'era.unreplicated_limit_reached', 'fork.branch_merged', 'repair.other_branch_refused',
-                             'repair.read_past_gap'}
+BEYOND_THE_STANDARD_SUITE = {'mode.ended_with_other_rows', 'repair.restart_for_given_up_state',
+                             'era.unreplicated_limit_reached', 'repair.other_branch_refused', 'repair.read_past_gap'}
+RETIRED = {'fork.beyond_repair', 'fork.branch_merged', 'fork.peer_yielded', 'fork.repaired_without_a_state'}
 
 
 def marks_of(root):
@@ -45,11 +45,11 @@ def main():
     wrong = [f'{name}: a call that names no mark' for name in unread]
     wrong += [f'{where}: reaches "{mark}", which is not in the table'
               for mark, where in reached.items() if mark not in table]
-    wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in reached]
+    wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in {*reached, *RETIRED}]
     required = {mark for file in (root / 'scenarios/smoke').glob('*.json')
                 for mark in json.loads(file.read_text(encoding='utf-8')).get('marks', {}).get('min_share', {})}
     wrong += [f'"{mark}" is in the marks.min_share of no standard scenario'
-              for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE]
+              for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE | RETIRED]
     if table != sorted(table):
         wrong.append('the table is not in order')
     print('\n'.join(wrong) if wrong else f'ok: {len(table)} marks')

@@ -34,7 +34,7 @@ SUBJECTS = [
     (READS, 'cold_reads pairs'),
     (EXPIRY, 'long_timers'),
     (EVENTUAL, 'clock_far_ahead clock_far_off copied_rows deletes_in_parts eventual eventual_clocks_an_hour_off long_absences other_rows '
-               'forks forks_spread isolated_writers unreachable_writes '
+               'forks forks_spread restores isolated_writers unreachable_writes '
                'quiet replaced_eventual_members switches_cut_off switches_hurried switches_late_words switches_lose_nodes switches_missed'),
     (KEYS, 'quotas sessions switches tiny_limits ttls_and_clocks upgrades swarm'),
     (REFRESHES, 'refreshes'),

@@ -90,8 +90,8 @@ TEST(SharedFaults, HitEveryNodeAndPass) {
   }
 }
 
-TEST(Forks, AreRepairedWithAllChecksOn) {
-  std::uint64_t adoptions_checked = 0;
+TEST(Restores, ConvergeWithAllChecksOn) {
+  std::uint64_t deletions_checked = 0;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     RunResult result = RunOf(R"("schedule":[{"at":"1s","do":"image","node":1},
       {"at":"2s","do":"isolate","node":1,"for":"3s"},
@@ -100,12 +100,12 @@ TEST(Forks, AreRepairedWithAllChecksOn) {
     EXPECT_EQ(result.verdict, Verdict::kPass) << ViolationOf(result);
     EXPECT_EQ(result.injected["promise.broken"], 0U);
     EXPECT_GT(result.checked["LIVE-3"], 0U);
-    adoptions_checked += result.checked["FORK-1"];
+    deletions_checked += result.checked["FORK-2"];
   }
-  EXPECT_GT(adoptions_checked, 0U);
+  EXPECT_GT(deletions_checked, 0U);
 }
 
-TEST(Forks, TheNewBranchIsNoCopyOfTheOldOne) {
+TEST(Restores, TheNewLogIsNoCopyOfTheOldOne) {
   const char* const text = R"({"format":1,"about":"Test.","time":{"horizon":"4s"},
     "cluster":{"nodes":3,"options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
     "workload":{"clients":1,"rate":"5/s","ops":{"get":1}},

@@ -72,31 +72,7 @@ TEST(Exemptions, TheTableNamesRealChecksAndFitsItsIds) {
     EXPECT_TRUE(ChecksOf(one).any() || one.checks == "progress") << one.name;
   EXPECT_EQ(ExemptionOf(Exempt::kMergedWrite).name, "merged-write");
   EXPECT_EQ(ExemptionOf(Exempt::kLostQuorum).name, "lost-quorum");
-  EXPECT_EQ(ExemptionOf(Exempt::kForkedLog).name, "forked-log");
-}
-
-TEST(Exemptions, ALossSuspendsOnlyTheChecksOfItsNamespacesData) {
-  const auto is_found = [](Check check, GroupId group) {
-    Verdicts verdicts;
-    verdicts.exemptions().Grant(Exempt::kForkStart, GroupId(2), "why");
-    EXPECT_EQ(verdicts.exemptions().excuse(), "why (known loss: fork-start)");
-    EXPECT_EQ(verdicts.exemptions().LeavesOut(group), group == GroupId(2));
-    const Concerning about(verdicts, group);
-    verdicts.Report(check, "planted");
-    return verdicts.found();
-  };
-  EXPECT_FALSE(is_found(Check::kFate, GroupId(2)));
-  EXPECT_TRUE(is_found(Check::kFate, GroupId(3)));
-  EXPECT_TRUE(is_found(Check::kOneLeaderATerm, GroupId(2)));
-}
-
-TEST(Exemptions, AForkExcusesNothingAndEndsWithItsEra) {
-  Exemptions exemptions;
-  exemptions.Grant(Exempt::kForkedLog, GroupId(2), "", 1);
-  EXPECT_EQ(exemptions.excuse(), "");
-  EXPECT_TRUE(exemptions.Suspends(Check::kLagIsTrue, GroupId(2), 1));
-  EXPECT_FALSE(exemptions.Suspends(Check::kLagIsTrue, GroupId(2), 3));
-  EXPECT_FALSE(exemptions.Suspends(Check::kLagIsTrue, GroupId(3), 1));
+  EXPECT_EQ(ExemptionOf(Exempt::kUnnoticedLoss).name, "unnoticed-loss");
 }
 
 // ---- what breaks a promise -------------------------------------------------------------------------------

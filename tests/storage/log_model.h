@@ -23,9 +23,9 @@ class LogModel {
     HardState hard;
     LogStart start;
     std::map<Index, Entry> entries;
-    std::map<OriginId, OriginPlace> origins;  // how far their logs go
-    std::map<OriginId, OriginPlace> dropped;
-    std::set<OriginId> skipped;
+    std::map<WriterId, OriginPlace> origins;  // how far their logs go
+    std::map<WriterId, OriginPlace> dropped;
+    std::set<WriterId> skipped;
     Index acted;
     Index last() const { return entries.empty() ? start.entry.index : entries.rbegin()->first; }
     Term last_term() const {
@@ -47,7 +47,7 @@ class LogModel {
                      [](const SetTimeFloor&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const MarkRemoved&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const SetPastBoots&) { UNREACHABLE("the model writes format 2 only"); },
-                     [](const AdoptOrigin&) { UNREACHABLE("the model writes format 2 only"); },
+                     [](const DeleteOrigin&) { UNREACHABLE("the model writes format 2 only"); },
                      [](const RepairEntries&) {}, [](const RepairOrigin&) {},
                      [this](const SetHardState& r) { groups_[r.group].hard = r.state; },
                      [this](const TruncateSuffix& r) {
@@ -208,7 +208,7 @@ class LogModel {
   }
 
   void MakeOrigin(GroupId id, const Group& group, std::vector<LogRecord>& records) {
-    const OriginId origin(static_cast<OriginId::rep>(1 + Draw(3) * 200));
+    const WriterId origin(static_cast<WriterId::rep>(1 + Draw(3) * 200));
     const auto known = group.origins.find(origin);
     const OriginPlace last = known == group.origins.end() ? OriginPlace{} : known->second;
     // Mostly all of it goes, and the log goes on from there.

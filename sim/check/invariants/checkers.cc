@@ -87,7 +87,6 @@ void Checkers::MakeDurable(GhostNode& node, PersistSeq upto) {
 void Checkers::OnStep(const ObservedStep& step, const Effects& effects) {
   GhostNode& node = step.node;
   requests.OnStepBegin();
-  eras.OnStepBegin(step.InputAs<Prepared>() != nullptr);
   OnInput(step);
   for (const GroupView& view : step.views) {
     const GhostReplica& replica = node.ReplicaOf(view.group);
@@ -169,10 +168,6 @@ void Checkers::OnMessageReceived(const ObservedStep& step, const PeerMessage& me
     requests.OnHeartbeat(step, message);
   } else if (const auto* gossip = std::get_if<EraGossip>(&message.message)) {
     switch_marks.OnGossip(node.id, message.group, *gossip);
-    const auto* const have = std::get_if<EraHave>(&gossip->message);
-    if (have != nullptr && !have->tips.empty())
-      eras.OnTipsReceived(node.id, step.InputAs<FrameReceived>()->from,
-                          {message.group, gossip->era});
   } else if (const auto* chunk = std::get_if<SnapshotChunk>(&message.message)) {
     commits.OnSnapshotOffered(node.ReplicaOf(message.group), chunk->name.entry.index);
   } else if (const auto* reply = std::get_if<SnapshotReply>(&message.message)) {
@@ -210,7 +205,7 @@ void Checkers::OnRecord(const ObservedStep& step, PersistSeq seq, const LogRecor
                     [&](const DropGroup& r) { node.ReplicaOf(r.group).Drop(seq); },
                     [&](const AppendOrigin& r) { switch_marks.OnWrite(node.id, r); },
                     Skip<BootRecord, SetPastBoots, MarkRemoved, SetTimeFloor, RepairOrigin,
-                         AdoptOrigin, DropOriginPrefix, ActInMode, DropEra>()};
+                         DeleteOrigin, DropOriginPrefix, ActInMode, DropEra>()};
   std::visit(route, record);
 }
 

@@ -13,6 +13,7 @@ void Reporter::Report(Check check, std::initializer_list<Part> message) const {
     std::visit(Match{[&](const char* words) { text += words; },
                      [&](std::uint64_t number) { text += std::to_string(number); },
                      [&](EntryId entry) { text += Show(entry); },
+                     [&](WriterId writer) { text += Render(writer); },
                      [&](const Configuration* configuration) { text += Render(*configuration); }},
                part);
   }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "engine/base/writer_id.h"
 #include "engine/raft/types.h"
 #include "sim/check/violation.h"
 
@@ -27,11 +28,12 @@ class Reporter {
   }
 
  private:
-  using Part = std::variant<const char*, std::uint64_t, EntryId, const Configuration*>;
+  using Part = std::variant<const char*, std::uint64_t, EntryId, WriterId, const Configuration*>;
   static Part PartOf(const char* text) { return text; }
   static Part PartOf(std::uint64_t number) { return number; }
   static Part PartOf(Role role) { return NameOf(role); }
   static Part PartOf(EntryId entry) { return entry; }
+  static Part PartOf(WriterId writer) { return writer; }
   static Part PartOf(const Configuration& configuration) { return &configuration; }
   template <class Tag, class Number>
   static Part PartOf(Strong<Tag, Number> number) {

@@ -10,13 +10,15 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
   kCollectionRule(step, raft.configuration_index() <= raft.applied(),
                   "collects before it knows all writers");
   if (collect.upto <= step.era->collector().horizon()) return;  // a further page
+  const VersionVector needs = step.Expand(collect.needs);
   VersionVector older;
   for (const auto& [origin, stamps] : ledger.stamps) {
+    if (step.eras.IsOfRestoredNode(step.era_id(), origin)) continue;
     const auto count = std::ranges::upper_bound(stamps, collect.upto) - stamps.begin();
     older.Raise(origin, std::min(OriginSeq(static_cast<std::uint64_t>(count)),
                                  step.era->logs().have().Of(origin)));
   }
-  kCollectionRule(step, collect.needs.Covers(older), "collects up to ", collect.upto,
+  kCollectionRule(step, needs.Covers(older), "collects up to ", collect.upto,
                   " without naming all entries up to there");
   for (const NodeId member : raft.configuration().Members()) {
     if (member == raft.self()) continue;
@@ -26,10 +28,12 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
                     " may refresh a key without having seen its tombstone");
   }
   for (const auto& [dot, seen] : ledger.refreshes)
-    kCollectionRule(
-        step, seen.Covers(older) || collect.needs.Holds(dot) || !step.era->logs().have().Holds(dot),
-        "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
-        ", which has not seen all that is collected");
+    kCollectionRule(step,
+                    seen.Covers(older) || needs.Holds(dot) ||
+                        step.eras.IsOfRestoredNode(step.era_id(), dot.origin) ||
+                        !step.era->logs().have().Holds(dot),
+                    "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
+                    ", which has not seen all that is collected");
 }
 
 void CheckRelease(const GroupStep& step, VersionVector released, const VersionVector& earlier) {
@@ -74,7 +78,8 @@ void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLe
     CollectionLedger& of_era = ledgers[{step.raft.group(), gossip.era}];
     const NodeId self = step.raft.self();
     of_era.epochs[self] = std::max(of_era.epochs[self], report->members);
-    of_era.floors[self].Join(report->refresh_floor.value_or(report->have));
+    of_era.floors[self].Join(step.eras.Expand({step.raft.group(), gossip.era},
+                                              report->refresh_floor.value_or(report->have)));
   });
   if (step.era == nullptr || !step.era->fence().is_fenced() || step.installs_state()) {
     horizon_at_fence_.reset();
@@ -83,9 +88,10 @@ void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLe
     kCollectionRule(step, std::exchange(horizon_at_fence_, horizon).value_or(horizon) == horizon,
                     "counts on a collection that its fence has voided");
   }
-  if (step.era == nullptr || step.may_have_forks || !step.eras.IsTracked(step.era_id())) return;
+  if (step.era == nullptr || !step.eras.IsTracked(step.era_id())) return;
   CollectionLedger& ledger = ledgers[step.era_id()];
-  step.Emitted<Prepare>([&](const Prepare&) { merged_.Join(step.era->logs().merged()); });
+  step.Emitted<Prepare>(
+      [&](const Prepare&) { merged_.Join(step.Expand(step.era->logs().merged())); });
   step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
     if (append.era == step.era->era() && append.origin == step.era->logs().own())
       OnAppend(step, append, ledger);
@@ -115,7 +121,9 @@ void CollectionRules::OnAppend(const GroupStep& step, const AppendOrigin& append
       continue;
     VersionVector& seen = ledger.refreshes[dot] = merged_;
     seen.Raise(dot.origin, dot.seq);
-    kCollectionRule(step, seen.Covers(ledger.floors[step.raft.self()]),
+    kCollectionRule(step,
+                    seen.Covers(ledger.floors[step.raft.self()]) ||
+                        step.eras.WasRestored(step.raft.self(), step.era_id()),
                     "refreshes a key before it has merged what it has acknowledged");
   }
 }

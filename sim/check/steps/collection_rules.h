@@ -10,7 +10,7 @@ namespace quorate::sim {
 struct CollectionLedger {
   std::map<NodeId, std::uint64_t>
       epochs;  // the latest configuration under which a node has reported
-  std::map<OriginId, std::vector<Stamp>> stamps;  // of each entry
+  std::map<WriterId, std::vector<Stamp>> stamps;  // of each entry
   std::map<OriginAt, VersionVector> refreshes;    // what each had seen
   std::map<NodeId, VersionVector> floors;  // what a node has promised that its later refreshes see
 };

@@ -48,8 +48,9 @@ void EventualRules::OnStep(const GroupStep& step) {
   for (const auto& [open, reply] : step.traffic.replies) {
     const RequestKind kind = open->request.kind;
     Token token;
-    if (step.may_have_forks || reply->outcome.token.empty() ||
-        !Decode(reply->outcome.token.bytes(), token) || token.era != step.era->era())
+    if (reply->outcome.token.empty() ||
+        !step.eras.DecodeToken(step.raft.group(), reply->outcome.token.bytes(), token) ||
+        token.era != step.era->era())
       continue;
     if (kind == RequestKind::kRead || kind == RequestKind::kStaleRead)
       CheckRead(step, *open, token);
@@ -95,9 +96,8 @@ void EventualRules::TrackRounds(const GroupStep& step) {
   step.ReceivedInEra<EraHave>([&](const EraHave& report) {
     // Under a later configuration, its sender may belong to no majority that this node knows.
     if (report.round == 0 || report.members > members_.epoch) return;
-    VersionVector& least =
-        replies_[from].try_emplace({era, report.round}, report.have).first->second;
-    if (!report.have.Covers(least)) least.Meet(report.have);
+    const VersionVector have = step.Expand(report.have);
+    replies_[from].try_emplace({era, report.round}, have).first->second.Meet(have);
   });
   step.SentInEra<EraAsk>([&](const Send&, const EraAsk& ask) { last_round_ = {era, ask.round}; });
   step.SentInEra<EraHave>([&](const Send& send, const EraHave& report) {

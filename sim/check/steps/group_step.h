@@ -59,11 +59,11 @@ struct GroupStep {
   const Input& input;
   const StepTraffic& traffic;
   Now now;
-  bool may_have_forks;  // vectors can then fall, and may name either branch
 
   const Options& options() const { return replica.options(); }
   WallTime date() const { return replica.clock().DateAt(now); }
   EraId era_id() const { return {raft.group(), raft.mode().era}; }
+  VersionVector Expand(const VersionVector& vector) const { return eras.Expand(era_id(), vector); }
   bool installs_state() const { return raft.log().start().generation != before.generation; }
   bool keeps_leading() const { return before.leads && raft.leads() && before.term == raft.term(); }
   bool keeps_era() const { return era != nullptr && before.standing.era == era->era(); }

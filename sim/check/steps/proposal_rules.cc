@@ -27,8 +27,7 @@ void CheckSwitchStep(const GroupStep& step, const SwitchStep& logged) {
                     logged.upto.Covers(step.era->logs().have()),
                 "makes a cut before its own fence and entries are durable and in it");
   if (logged.kind != StepKind::kComplete) return;
-  kProposalRule(step,
-                step.era->branches().forks().empty() && step.era->logs().merged() == logged.upto,
+  kProposalRule(step, step.era->forks().empty() && step.era->logs().merged() == logged.upto,
                 "ends an era without having merged exactly the cut");
   const WallTime latest{step.date().ns + step.options().era.clock.bound.ns};
   kProposalRule(
@@ -72,10 +71,10 @@ void ProposalRules::OnStep(const GroupStep& step) {
   step.Received<EraGossip>([&](const EraGossip& gossip) {
     const auto* const report = std::get_if<EraHave>(&gossip.message);
     if (report == nullptr) return;
+    const VersionVector have = step.eras.Expand({raft.group(), gossip.era}, report->have);
     VersionVector& least =
-        reports_.try_emplace({step.traffic.from, gossip.era, report->members}, report->have)
-            .first->second;
-    if (!report->have.Covers(least)) least.Meet(report->have);
+        reports_.try_emplace({step.traffic.from, gossip.era, report->members}, have).first->second;
+    if (!have.Covers(least)) least.Meet(have);
   });
   step.Recorded<ResetLog>([&](const ResetLog&) { switches_.clear(); });
   step.Recorded<AppendEntries>([&](const AppendEntries& append) {
@@ -126,7 +125,7 @@ void ProposalRules::CheckMembers(const GroupStep& step, Index index) const {
       kProposalRule(step, peer.match >= raft.ConfigurationAt(Before(index)).index, "promotes n",
                     peer.node, " before it has caught up");
   }
-  if (is_eventual && !step.may_have_forks) CheckHandover(step, from, to);
+  if (is_eventual) CheckHandover(step, from, to);
   if (std::holds_alternative<ChangeConfiguration>(step.input)) return;
   if (raft.group() != kSystemGroup) {
     const Raft& system = *step.replica.group(kSystemGroup);

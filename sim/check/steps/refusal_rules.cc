@@ -26,8 +26,10 @@ bool MayBeBehind(const GroupStep& step, const OpenRequest& open) {
                                [](const OriginAt& at) { return at.origin != OriginId(); });
   if (step.now.mono < open.deadline) return false;
   // These wait for more than their token. In another step, the entries may just have arrived.
-  if (step.may_have_forks || request.read_level == ReadLevel::kQuorum || RefreshesKeys(request) ||
+  if (request.read_level == ReadLevel::kQuorum || RefreshesKeys(request) ||
       step.replica.group(kSystemGroup)->replays() || !std::holds_alternative<Wakeup>(step.input))
+    return true;
+  if (step.era->logs().own() != step.replica.writer() || !step.era->state().coverage().redo.empty())
     return true;
   return token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen);
 }
@@ -46,9 +48,10 @@ bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
   if (refusal == Refusal::kTooFew)
     return open.request.copies < kQuorumOfCopies && open.request.copies.value() > voters().size();
   if (refusal == Refusal::kNoReplica)
-    return era == nullptr || era->logs().own() == OriginId() || !Contains(voters(), raft.self());
+    return era == nullptr || step.replica.writer() == WriterId() ||
+           !Contains(voters(), raft.self());
   if (refusal == Refusal::kLoading)
-    return raft.replays() || raft.needs_state() || step.may_have_forks ||
+    return raft.replays() || raft.needs_state() ||
            (era != nullptr && era->logs().merged() != era->logs().have());
   if (refusal == Refusal::kClockSkewed)
     return !open.had_cluster_time || !step.replica.clock().verified() ||
@@ -81,13 +84,13 @@ void CheckStaleReadIsCovered(const GroupStep& step, const ClientRequest& read) {
                ", which the client has seen");
 }
 
-// A local read whose token the node has merged waits for nothing.
+// A local read whose token the node has merged waits only for a second merge.
 void CheckReadIsPrompt(const GroupStep& step, const OpenRequest& open) {
   const ClientRequest& read = open.request;
   Token token;
   if ((read.kind != RequestKind::kRead && read.kind != RequestKind::kStaleRead) ||
       read.read_level != ReadLevel::kLocal || !open.had_cluster_time || step.raft.replays() ||
-      !Decode(read.token.bytes(), token) ||
+      !step.era->state().coverage().redo.empty() || !Decode(read.token.bytes(), token) ||
       (token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen)))
     return;
   bool has_begun = std::ranges::any_of(step.traffic.replies,

@@ -14,7 +14,7 @@ void CheckRepairReply(const GroupStep& step, const RepairReply& reply) {
   if (!step.traffic.records.empty() || raft.state_fault() != step.before.fault) return;
   bool has_held = wanted.era < raft.mode().era;
   bool is_in_state = has_held;
-  if (wanted.origin == OriginId()) {
+  if (wanted.origin == WriterId()) {
     const Index index(wanted.number);
     has_held = index <= raft.log().start().entry.index || raft.log().Holds({index, wanted.term});
     is_in_state = has_held && index <= std::max(raft.applied(), raft.log().start().entry.index);
@@ -84,7 +84,7 @@ void RepairRules::CheckGivingUp(const GroupStep& step) {
     if (!step.before.leads || step.before.term != raft.term() ||
         step.before.configuration_index >= truncation.from)
       return;
-    const Replies& replies = replies_[{0, OriginId(), truncation.from.value()}];
+    const Replies& replies = replies_[{0, WriterId(), truncation.from.value()}];
     const auto may_hold = [&](NodeId voter) {
       return !replies.absent.contains({voter, raft.term()});
     };
@@ -102,7 +102,7 @@ void RepairRules::CheckGivingUp(const GroupStep& step) {
     kRepairRule(
         step,
         raft.state_fault() != StateFault::kLost &&
-            (hole.origin != OriginId() || step.before.leads || Index(hole.number) <= raft.commit()),
+            (hole.origin != WriterId() || step.before.leads || Index(hole.number) <= raft.commit()),
         "takes entry ", hole.number, " for lost, although a rebuild or the leader may settle it");
   }
 }

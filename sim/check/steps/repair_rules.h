@@ -11,7 +11,7 @@ class RepairRules {
   void OnStep(const GroupStep& step);
 
  private:
-  using Position = std::tuple<std::uint32_t, OriginId, std::uint64_t>;
+  using Position = std::tuple<std::uint32_t, WriterId, std::uint64_t>;
   struct Replies {
     NodeSet from;
     std::set<std::pair<NodeId, Term>> absent;  // with the sender's term

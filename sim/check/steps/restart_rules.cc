@@ -74,10 +74,21 @@ void RestartRules::CheckCompaction(const GroupStep& step) const {
                           flush_.generation == raft.log().start().generation;
   step.Recorded<DropOriginPrefix>([&](const DropOriginPrefix& drop) {
     if (drop.skips || step.era == nullptr || drop.era != step.era->era()) return;
+    if (step.traffic.from != NodeId() &&
+        step.era->logs().have().SealedEndOf(drop.origin) == drop.upto)
+      return;  // it continues
     kRestartRule(
         step,
         is_flushed && flush_.era == drop.era && flush_.merged.Holds({drop.origin, drop.upto.seq}),
         "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no flush has covered");
+  });
+  step.Recorded<DeleteOrigin>([&](const DeleteOrigin& deletion) {
+    if (!step.eras.IsKnown({deletion.group, deletion.era})) return;
+    kRestartRule(step,
+                 is_flushed && flush_.era == deletion.era &&
+                     flush_.merged.SealedEndOf(deletion.origin) != OriginPlace(),
+                 "deletes the log of origin ", deletion.origin,
+                 " before a flush has covered its seal");
   });
   step.Recorded<DropEra>([&](const DropEra& drop) {
     if (step.eras.IsKnown({drop.group, drop.era}))

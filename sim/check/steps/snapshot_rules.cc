@@ -156,10 +156,13 @@ void SnapshotRules::CheckInstall(const GroupStep& step) const {
   kSnapshotRule(step, download_->from == step.raft.self() || step.raft.rows_of() == witness_,
                 "forgets that its rows came from n", witness_);
   if (step.era == nullptr) return;
+  const VersionVector whole = step.Expand(name.merged);
+  const VersionVector sealed = step.eras.SealedAt(step.era_id(), name.merged.seal());
   for (const auto& [origin, log] : step.era->logs().all()) {
-    const OriginSeq merged = name.merged.Of(origin);
-    kSnapshotRule(step, log.dropped().seq <= merged && merged <= log.durable(),
-                  "installs a state that its log of origin ", origin, " does not continue");
+    const OriginSeq merged = whole.Of(origin);
+    kSnapshotRule(
+        step, log.dropped().seq <= merged && merged <= std::max(log.durable(), sealed.Of(origin)),
+        "installs a state that its log of origin ", origin, " does not continue");
   }
 }
 

@@ -3,12 +3,12 @@
 #include "absl/strings/str_cat.h"
 #include "sim/check/steps/collection_rules.h"
 #include "sim/check/steps/eventual_rules.h"
-#include "sim/check/steps/fork_rules.h"
 #include "sim/check/steps/leadership_rules.h"
 #include "sim/check/steps/proposal_rules.h"
 #include "sim/check/steps/refusal_rules.h"
 #include "sim/check/steps/repair_rules.h"
 #include "sim/check/steps/restart_rules.h"
+#include "sim/check/steps/seal_rules.h"
 #include "sim/check/steps/snapshot_rules.h"
 
 namespace quorate::sim {
@@ -25,7 +25,6 @@ struct ReplicaRules {
   RestartRules restarts = {};
   CollectionRules collection = {};
   EventualRules eventual = {};
-  ForkRules forks = {};
   RepairRules repairs = {};
 };
 
@@ -190,24 +189,22 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
     const ReplicaBefore after = SummaryOf(*raft);
     const ReplicaBefore before = std::exchange(rules->before, after).value_or(after);
     const bool is_eventual = raft->mode().mode == Mode::kEventual;
-    const GroupStep step{
-        rules->reporter,
-        state_->eras,
-        replica,
-        *raft,
-        is_eventual ? replica.era(group) : nullptr,
-        before,
-        input,
-        rules->traffic,
-        now,
-        state_->verdicts.exemptions().Has(Exempt::kForkedLog, group, raft->mode().era)};
+    const GroupStep step{rules->reporter,
+                         state_->eras,
+                         replica,
+                         *raft,
+                         is_eventual ? replica.era(group) : nullptr,
+                         before,
+                         input,
+                         rules->traffic,
+                         now};
     rules->snapshots.OnStep(step);
     rules->leadership.OnStep(step);
     rules->proposals.OnStep(step);
     rules->restarts.OnStep(step);
     rules->collection.OnStep(step, state_->ledgers);
     rules->eventual.OnStep(step);
-    rules->forks.OnStep(step);
+    CheckSealRules(step);
     rules->repairs.OnStep(step);
     CheckRefusals(step);
   }
