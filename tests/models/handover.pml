@@ -8,17 +8,16 @@ Bounds
   NODES      members; node 0 leads, and the last one leaves
   WRITES     of the leaver
   INHERITED  entries of an origin that no longer writes, which at first only the leaver has
-  FORK       1: the leaver also has a write on a forked branch, which no vector shows
   Lost states, compactions, crashes and reconnects are unlimited.
 
 Abstractions
   A log is the number of its entries. A report arrives at once, but is sent at any time or never.
-  The leader has a state, because it would otherwise hand over. A republished write is one more entry of the leaver.
-  Left out: releases and skipped entries, silent members, and the steps of a fork's repair (fork_repair.pml).
+  The leader has a state, because it would otherwise hand over.
+  Left out: releases and skipped entries, silent members, and restores (origin_logs.pml).
 */
 #include "common.pml"
 
-mtype = { HIDES_COMPACTED_LOGS, REPORTS_ONLY_OWN_LOG, REPORTS_EPOCH_EARLY, IGNORES_FORK, REPUBLISH_NEEDS_STATE };
+mtype = { HIDES_COMPACTED_LOGS, REPORTS_ONLY_OWN_LOG, REPORTS_EPOCH_EARLY, LEAVER_GETS_NO_SNAPSHOT };
 hidden byte writes_handed_over, completes;
 
 #define LEAVER (NODES - 1)
@@ -38,7 +37,7 @@ typedef Node {
 }
 Node node[NODES];
 byte epoch = VOTER, writes_left = WRITES;
-bool is_unsynced, has_branch = FORK, knows_fork;
+bool is_unsynced;
 hidden byte i, o, round, all;
 
 #define me node[n]
@@ -78,23 +77,12 @@ inline LoseState() {
   n != 0 && !me.is_lost -> me.is_lost = true
 }
 
-/* The snapshot waits for entries of the leader's branch.
-   Code: Raft::IsTooOldForMe, ModeTracker::HelpInstall, Era::Begin */
+/* Code: Raft::IsTooOldForMe, ModeTracker::HelpInstall, Era::Begin */
 inline InstallSnapshot() {
   if
-  :: me.is_lost && node[0].applied >= me.applied && !(n == LEAVER && has_branch) ->
+  :: me.is_lost && node[0].applied >= me.applied && !(n == LEAVER && epoch > VOTER && BUG == LEAVER_GETS_NO_SNAPSHOT) ->
      me.is_lost = false; me.applied = node[0].applied;
      EACH_ORIGIN(o) { me.held[o] = MAX(me.held[o], node[0].held[o]) }
-  :: else
-  fi
-}
-
-/* Code: MayRepublish, Era::Adopt */
-inline Republish() {
-  if
-  :: n == LEAVER && has_branch && !is_unsynced && !(me.is_lost && BUG == REPUBLISH_NEEDS_STATE) ->
-     GOAL(republishes_without_state, me.is_lost);
-     has_branch = false; me.held[OWN]++
   :: else
   fi
 }
@@ -107,11 +95,10 @@ inline Apply() {
 #define IS_HIDDEN(origin) (me.is_lost && me.is_compacted[origin] && \
   (BUG == HIDES_COMPACTED_LOGS || BUG == REPORTS_ONLY_OWN_LOG && (n != LEAVER || origin != OWN)))
 
-/* Code: LogSet::durable, MayReportEpoch, SendReportIfDue, Era::OnReport, BranchTracker::CompareTip */
+/* Code: LogSet::durable, MayReportEpoch, SendReportIfDue, Era::OnReport */
 inline Report() {
   EACH_ORIGIN(o) { TRY(!IS_HIDDEN(o) -> me.reported[o] = me.held[o]) };
-  TRY(n != LEAVER || me.applied == VOTER || !is_unsynced || BUG == REPORTS_EPOCH_EARLY -> me.reported_epoch = me.applied);
-  TRY(n == LEAVER -> knows_fork = has_branch)
+  TRY(n != LEAVER || me.applied == VOTER || !is_unsynced || BUG == REPORTS_EPOCH_EARLY -> me.reported_epoch = me.applied)
 }
 
 /* Code: PeerReports::Forget */
@@ -119,10 +106,10 @@ inline Reconnect() {
   n != 0 -> me.reported_epoch = 0; EACH_ORIGIN(o) { me.reported[o] = 0 }
 }
 
-/* Code: PlanEventualStep, MembershipDriver::ReplicasAreReady, HasBranchToHandOver */
+/* Code: PlanEventualStep, MembershipDriver::ReplicasAreReady */
 inline Advance() {
   if
-  :: n == 0 && epoch < REMOVED && (!knows_fork || BUG == IGNORES_FORK) ->
+  :: n == 0 && epoch < REMOVED ->
      all = true;
      EACH_NODE(i) {
        all = all && node[i].reported_epoch == epoch;
@@ -133,7 +120,7 @@ inline Advance() {
      :: epoch == REMOVED ->
         GOAL(removes_leaver_without_state, leaver.is_lost && leaver.is_compacted[OWN]);
         EACH_NODE(i) { EACH_ORIGIN(o) { all = all && node[i].held[o] == leaver.held[o] } };
-        CHECK(writes_handed_over, all && !is_unsynced && !has_branch)
+        CHECK(writes_handed_over, all && !is_unsynced)
      :: else
      fi
   :: else
@@ -143,7 +130,7 @@ inline Advance() {
 inline Heal() {
   for (round : 1 .. WRITES + INHERITED + 6) {
     EACH_NODE(n) {
-      Sync(); Republish(); InstallSnapshot(); Apply(); Fetch(0); Fetch(1);
+      Sync(); InstallSnapshot(); Apply(); Fetch(0); Fetch(1);
       Report(); Advance()
     }
   };
@@ -162,7 +149,7 @@ end:
        select(n : 0 .. NODES - 1);
        if
        :: STEP(Write()) :: STEP(Sync()) :: STEP(Crash()) :: STEP(Fetch(0)) :: STEP(Fetch(1)) :: STEP(Compact(0)) :: STEP(Compact(1))
-       :: STEP(LoseState()) :: STEP(InstallSnapshot()) :: STEP(Republish()) :: STEP(Apply()) :: STEP(Report())
+       :: STEP(LoseState()) :: STEP(InstallSnapshot()) :: STEP(Apply()) :: STEP(Report())
        :: STEP(Reconnect()) :: STEP(Advance())
        :: n == 0 -> STEP(Heal())
        fi;
