@@ -31,7 +31,7 @@ Abstractions
 
 mtype = { WRITES_WHEN_FENCED, WRITES_IN_REPLAY, CLOSED_WHILE_PREPARING, CLOSED_WHILE_UNSYNCED, REPORTS_BEFORE_SYNC,
           LEADER_SKIPS_SYNC, NO_RECORD_AT_BOOT, MAJORITY_SUFFICES, OLD_REPORT_COUNTS, OLD_STEP_COUNTS, CUT_OF_LEADER,
-          COMPLETES_UNMERGED, MERGES_OTHER_ERA, APPLIES_LATE_COMMAND, REPLAYS_IN_LAST_MODE, FETCHES_FROM_ABSENTEE, MINORITY_COMPLETES,
+          COMPLETES_UNMERGED, MERGES_OTHER_ERA, APPLIES_LATE_COMMAND, REPLAYS_IN_LAST_MODE, ACCEPTS_WHEN_FENCED, MINORITY_COMPLETES,
           ABSENTEE_KEEPS_ROWS, SNAPSHOT_DROPS_LOGS, DRAINS_BEFORE_SNAPSHOT, SETTLES_BEFORE_SYNC, TOKEN_NEVER_WAITS };
 mtype = { STRONG, EVENTUAL, PREDRAIN, FENCED, DRAINING };
 hidden byte writes_kept, quorum_kept, tokens_kept, same_rows, completes;
@@ -71,8 +71,7 @@ hidden byte i, set, unfenced, missing, pass, is_healed;
 #define ENDS_ERA (mode.phase != STRONG && entries[me.applied + 1].phase == STRONG)
 
 /* Code: IsOutsideCut */
-#define NEEDS_SNAPSHOT (mode.absent && me.applied < last && ENDS_ERA && \
-                        (me.preparing || HAVE != (entries[me.applied + 1].rows & of_era[mode.era])))
+#define NEEDS_SNAPSHOT (me.applied < last && ENDS_ERA && (me.preparing || HAVE != (entries[me.applied + 1].rows & of_era[mode.era])))
 
 /* Code: SwitchProgress::OwnDrain, IsSettled */
 #define IS_CLOSED (mode.fence && (!me.preparing || BUG == CLOSED_WHILE_PREPARING) && (DURABLE == HAVE || BUG == CLOSED_WHILE_UNSYNCED))
@@ -132,7 +131,7 @@ inline Lead() {
     :: mode.phase == PREDRAIN && tail.phase == PREDRAIN -> Append(FENCED); tail.fence = last
     :: tail.fence && IS_CLOSED && (me.disk_acted == me.acted || BUG == LEADER_SKIPS_SYNC) ->
        if
-       :: IS_STILL && missing <= (BUG == MAJORITY_SUFFICES -> (NODES - 1) / 2 : 0) ->
+       :: IS_STILL && missing <= (BUG == MAJORITY_SUFFICES -> (NODES - 1) / 2 : 0) && (tail.phase != DRAINING || HAVE == tail.cut) ->
           GOAL(completes_without_cut, tail.phase == FENCED && HAVE);
           GOAL(completes_after_cut, tail.phase == DRAINING && HAVE);
           GOAL(completes_after_abort, requests > tail.era + 1);
@@ -184,15 +183,12 @@ inline Sync() { me.disk_have = me.have; me.disk_acted = me.acted; TRY(ABSENT -> 
 /* Code: MergeFeed::StartMerges */
 inline Merge() { me.rows = me.rows | (BUG == MERGES_OTHER_ERA -> me.disk_have : DURABLE) }
 
-/* A fenced node accepts only what the cut or a fenced participant names.
-   Code: EraTable::OnGossip, EntryReceiver::OnEntries, SwitchFence::AcceptEntriesOf */
+/* A fenced node accepts only what the cut names.
+   Code: EraTable::OnGossip, EntryReceiver::OnEntries, PrefixWithinFence */
 inline Fetch() {
   if :: !REPLAYS ->
-    set = (mode.fence -> mode.cut : 255); missing = 0;
-    EACH_NODE(i) {
-      missing = missing | node[i].disk_have;
-      TRY(reports[i].fence >= mode.fence && (!HAS(mode.absent, i) || BUG == FETCHES_FROM_ABSENTEE) -> set = set | reports[i].have)
-    }
+    set = (mode.fence && BUG != ACCEPTS_WHEN_FENCED -> mode.cut : 255); missing = 0;
+    EACH_NODE(i) { missing = missing | node[i].disk_have }
     me.have = me.have | (BIT(w) & missing & set & of_era[mode.era])
   :: else fi
 }

@@ -10,7 +10,7 @@ Bounds
   NODES     members, all voters
   WRITES    eventual writes, on any nodes; at most 3
   ABSENT    the set of absentees
-  RELEASES  0 or 1
+  RELEASES  Release or Collect entries; 0 or 1
   RESTORES  of the last node, each from any copy
   Leader changes are unlimited.
 
@@ -18,11 +18,11 @@ Abstractions
   Raft is one committed log. Any participant may propose a step from what it has applied. A timeout can expire at any moment.
   Each write has a log of its own, and is synced and merged at once; mode_switch.pml has the crashes.
   A report arrives at once, but is sent at any time or never, and outlives its boot. A node may get a snapshot at any time.
-  Left out: predrain, a second switch, collection, compaction, sealing, reads, and the cursors of late writes.
+  Left out: predrain, a second switch, the removal of rows, compaction, sealing, reads, and the cursors of late writes.
 */
 #include "common.pml"
 
-mtype = { ACCEPTS_REPORTED, ACCEPTS_ANY_SNAPSHOT, LAGGING_LEADER_COMPLETES, CUT_ONLY_WITH_ABSENTEES, APPLIES_BEYOND_CUT, NO_TIMEOUT };
+mtype = { ACCEPTS_REPORTED, ACCEPTS_ANY_SNAPSHOT, COMPLETE_IGNORES_CUT, CUT_ONLY_WITH_ABSENTEES, APPLIES_BEYOND_CUT, NO_TIMEOUT };
 mtype = { EVENTUAL, FENCED, DRAINING, STRONG, ABORTED };
 hidden byte applicable, same_rows, writes_kept, completes;
 
@@ -66,13 +66,14 @@ inline Fence() { Append(FENCED) }
 /* Code: SwitchDriver::Advance */
 inline Abort() { Append(ABORTED) }
 
-/* A leader that has not applied its fence yet can log this behind it.
-   Code: PlanRelease */
-#define MAY_RELEASE (RELEASES && !tail.released && n != p && (me.held & peer.held) && mode.phase == EVENTUAL && \
-                     (tail.phase == EVENTUAL || tail.phase == FENCED && IS_PARTICIPANT(n)))
-inline Release() { Append(raft[i].phase); tail.released = me.held & peer.held }
+/* A Release names what a majority holds, and never follows the fence. A Collect can, but names only what all members have reported.
+   The last node may have been restored since.
+   Code: PlanRelease, PassEraOutputToRaft, StableEntries */
+#define RELEASED (me.held & (tail.phase == EVENTUAL -> peer.held : node[0].held & node[1].held))
+#define MAY_RELEASE (RELEASES && !tail.released && n != p && RELEASED && (tail.phase == EVENTUAL || IS_FENCED(tail)))
+inline Release() { set = RELEASED; Append(raft[i].phase); tail.released = set }
 
-/* An entry that the leader has not applied could make every node fetch more than it has reported.
+/* A cut that the leader has not applied makes the nodes fetch more than they have reported, so a Complete that differs is ignored.
    Code: PlanSwitchStep, SwitchProgress::NotClosed, SwitchProgress::NotDrainedTo, Follow */
 #define MAY_LEAD (IS_PARTICIPANT(n) && IS_FENCED(mode) && IS_FENCED(tail))
 inline Lead() {
@@ -84,7 +85,7 @@ inline Lead() {
     :: else fi
   }
   if
-  :: is_closed && is_drained && (me.applied == last || BUG == LAGGING_LEADER_COMPLETES) ->
+  :: is_closed && is_drained && (tail.phase == FENCED || me.held == tail.cut || BUG == COMPLETE_IGNORES_CUT) ->
      GOAL(completes_after_restore, restores && tail.phase == DRAINING);
      Append(STRONG); tail.cut = me.held; complete = last
   :: is_closed && !is_drained && tail.phase == FENCED -> Append(DRAINING); tail.cut = set
@@ -106,8 +107,8 @@ inline Apply() {
 inline Write() { me.held = me.held | (written + 1); written = 2 * written + 1 }
 
 /* A fenced node accepts only what the log names.
-   Code: EntryReceiver::OnEntries, SwitchFence::LimitOf */
-#define NAMED (mode.cut | (me.applied < last -> next.released | (me.applied + 1 == complete -> next.cut : 0) : 0))
+   Code: EntryReceiver::OnEntries, PrefixWithinFence */
+#define NAMED (mode.cut | (me.applied < last -> next.released : 0))
 #define ACCEPTED (!IS_FENCED(mode) -> 255 : NAMED | (BUG == ACCEPTS_REPORTED && IS_PARTICIPANT(p) -> peer.reported : 0))
 #define WANTED (mode.phase == STRONG || raft[peer.applied].phase == STRONG -> 0 : peer.held & ~me.held & ACCEPTED)
 inline Fetch(writes) { me.held = me.held | (WANTED & writes) }
@@ -118,7 +119,7 @@ inline Report() { me.has_reported = true; me.reported = me.held }
 /* A snapshot from behind the node's own fence must have no entry that the node may not accept. The logs outlast the era.
    Code: ModeTracker::HelpInstall, MayFetchForSnapshot, LateLogs::Retain */
 #define theirs raft[peer.applied]
-#define PASSES_FENCE (IS_FENCED(mode) && IS_FENCED(theirs) && !SUBSET(peer.held, me.held | theirs.cut | theirs.released))
+#define PASSES_FENCE (IS_FENCED(mode) && IS_FENCED(theirs) && !SUBSET(peer.held, me.held | theirs.cut))
 #define MAY_INSTALL (peer.applied > me.applied && (!PASSES_FENCE || (BUG == ACCEPTS_ANY_SNAPSHOT && IS_PARTICIPANT(p))))
 inline Install() {
   me.applied = peer.applied; me.rows = peer.rows;
