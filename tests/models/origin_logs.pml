@@ -60,6 +60,7 @@ typedef Node {
   byte held, dropped;  /* the logs reach to `held`, but lack the uncovered entries in `dropped` */
   byte applied, merged, row;
   byte redo;           /* the entries that await their second merge */
+  byte lost_refresh;   /* the latest timestamp of a refresh that has lost to an earlier write */
   byte reported, reported_writer  /* as the leader knows them */
 }
 Entry entry[ENTRIES + 1];
@@ -89,6 +90,17 @@ inline MergeInto(target, entries) {
   EACH_ENTRY(j) { target = (HAS(entries, j) && BEATS(j, target) -> j : target) }
 }
 
+/* The timestamp of the value, which a refresh repeats. */
+#define VALUE_STAMP(e) (entry[e].rank / 64 / NODES)
+#define IS_LOST_REFRESH(a, b) (HAS(ALL_REFRESHES, a) && entry[b].rank / 64 > entry[a].rank / 64 && VALUE_STAMP(b) <= entry[a].stamp)
+
+/* Code: Merge */
+inline MergeEntry(one) {
+  TRY(IS_LOST_REFRESH(one, me.row) -> me.lost_refresh = MAX(me.lost_refresh, entry[one].stamp));
+  TRY(IS_LOST_REFRESH(me.row, one) -> me.lost_refresh = MAX(me.lost_refresh, entry[me.row].stamp));
+  me.row = (BEATS(one, me.row) -> one : me.row)
+}
+
 /* The state has the greatest timestamp of the sealed logs. */
 inline RaiseClock(ignores_sealed) {
   set = (ignores_sealed -> me.held & ~state.sealed : me.held);
@@ -102,10 +114,11 @@ inline RaiseClock(ignores_sealed) {
 inline Merge() {
   set = me.held & ~me.merged;
   EACH_ENTRY(j) { set = (HAS(me.dropped & ~me.merged, j) -> set & ~LOG(j) : set) }
-  MergeInto(me.row, set); me.merged = me.merged | set
+  EACH_ENTRY(j) { TRY(HAS(set, j) -> MergeEntry(j)) }
+  me.merged = me.merged | set
 }
 
-/* Code: Era::OnWrite, Era::OnPrepared, TombstoneCollector::NeedsPromise */
+/* Code: Era::OnWrite, Era::OnPrepared, TombstoneCollector::Promise */
 #define IS_NEXT(kind) (BIT(e) == LOWEST(kind & ~written))
 #define MAY_WRITE (IS_NEXT(ALL_SETS) && HAS(SETTERS, n) || IS_NEXT(ALL_DELETES) && HAS(DELETERS, n) || \
                    IS_NEXT(ALL_REFRESHES) && IS_LIVE(me.row) || IS_NEXT(ALL_PROMISES) && (!me.issued || me.issued < me.clock))
@@ -179,7 +192,7 @@ inline Collect() {
 
 /* Releases what the leader and the peer hold, or all members if the peer is the leader. After a restore with a slow clock, boot IDs
    are in any order, so the log of a running boot can count as superseded.
-   Code: PlanRelease, HeldByOneMajority */
+   Code: PlanRelease, PlanSeal, HeldByOneMajority */
 #define SUPERSEDES(a, b) (origin_of[a] == origin_of[b] && (a > b || (a < b && restores && origin_of[a] == NODES - 1)))
 inline Release() {
   set = leader.merged; other = leader.merged; best = 0;
@@ -197,15 +210,15 @@ inline Release() {
 }
 
 /* An uncovered entry may have lost to the tombstone, or be the tombstone. A named writer's entries are later than the horizon, but its
-   refresh can repeat a value that a restored node has brought back.
-   Code: ApplyGate::Check, ApplyGate::Pass */
+   refresh can repeat a value that a restored node has brought back. If such a refresh may have lost, all logs are merged again.
+   Code: ApplyGate::Check, ApplyGate::Pass, StateMachine::DropTombstones */
 #define MAY_APPLY (me.applied < last && SUBSET(raft[me.applied + 1].covered, me.merged) && \
                    (!me.redo || BUG == APPLIES_DURING_SECOND_MERGE))
 inline Apply() {
   me.applied++; me.dropped = me.dropped & ~state.covered;
   if :: state.horizon ->
     me.row = (IS_COLLECTED(me.row, state) -> 0 : me.row);
-    set = (BUG == SECOND_MERGE_SKIPS_REFRESHES -> 0 : ALL_REFRESHES);
+    set = (me.lost_refresh > state.horizon && BUG != SECOND_MERGE_SKIPS_REFRESHES -> 255 : 0);
     EACH_ENTRY(j) { set = (HAS(state.named, entry[j].writer) -> set : set | BIT(j)) }
     me.redo = (BUG == NO_SECOND_MERGE -> 0 : set & me.merged & ~state.covered)
   :: else fi
@@ -215,7 +228,7 @@ inline Apply() {
 #define MAY_MERGE_AGAIN (HAS(me.redo & ~me.dropped, e) && !(me.redo & entry[e].before))
 inline MergeAgain() {
   GOAL(deleted_key_returns, !me.row && IS_LIVE(e));
-  me.row = (BEATS(e, me.row) -> e : me.row); me.redo = me.redo & ~BIT(e)
+  MergeEntry(e); me.redo = me.redo & ~BIT(e)
 }
 
 /* The logs first fetch what the snapshot has merged. The node then merges its other entries into it.
@@ -223,7 +236,7 @@ inline MergeAgain() {
 #define MAY_INSTALL (peer.applied >= me.applied && !HAS_GAP(peer))
 #define AWAITS_SEALED_LOG (peer.applied > me.applied && HAS(raft[me.applied + 1].covered & ~me.held, e) && !IS_LISTED)
 inline Install() {
-  me.applied = peer.applied; me.merged = peer.merged; me.row = peer.row; me.redo = peer.redo;
+  me.applied = peer.applied; me.merged = peer.merged; me.row = peer.row; me.redo = peer.redo; me.lost_refresh = peer.lost_refresh;
   me.dropped = (me.dropped | (peer.dropped & ~me.held)) & ~state.covered; me.held = me.held | me.merged;
   RaiseClock(BUG == SNAPSHOT_KEEPS_CLOCK);
   Merge()
@@ -248,7 +261,7 @@ inline Restore() {
   }
   if :: !other ->
     restores++;
-    me.applied = p; me.held = set; me.dropped = 0; me.merged = state.covered; me.row = state.row; me.redo = 0;
+    me.applied = p; me.held = set; me.dropped = 0; me.merged = state.covered; me.row = state.row; me.redo = 0; me.lost_refresh = 0;
     Merge(); Boot()
   :: else fi
 }
