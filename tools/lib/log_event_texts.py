@@ -56,10 +56,10 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'does not count towards a majority until it has recovered.',
             'If the alarm `old_disk` stays on, see [old copies](../operate/backups.md#an-old-copy-in-a-running-cluster).'),
         'node.stopped': (
-            'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
-            'operation (74).',
+            'A fatal error stopped the node: corrupt data, a forked log or an old copy of the data directory (exit code 65), or '
+            'a failed disk operation (74).',
             'After 74, check the disk and restart. After 65, see [corruption](../operate/repair.md#corruption); for an old copy, '
-            '[replace the member](../operate/members.md).'),
+            '[replace the member](../operate/members.md); for `origin-forked`, see [a forked log](../operate/forked-log.md).'),
     },
     'Peers': {
         'peer.up': ('A link to the peer is established. `boot` is the number of the peer\'s boot.', ''),

@@ -79,8 +79,8 @@ groups:
         expr: max_over_time(quorate_alarm{alarm="origin_forked"}[1h]) == 1
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} or one of its peers runs on an old copy of its disk"
-          description: See Copies of a data directory in backups.md.
+          summary: "{{ $labels.instance }} has found a forked log of eventual writes"
+          description: Keep the data of the member that has stopped, and see A forked log in forked-log.md.
       - alert: QuorateOldDisk
         expr: max_over_time(quorate_alarm{alarm="old_disk"}[1h]) == 1
         labels: {severity: warning}

@@ -313,8 +313,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: bad, alarm: origin_forked, severity: warning}
             exp_annotations:
-              summary: bad or one of its peers runs on an old copy of its disk
-              description: See Copies of a data directory in backups.md.
+              summary: bad has found a forked log of eventual writes
+              description: Keep the data of the member that has stopped, and see A forked log in forked-log.md.
   - interval: 1m
     input_series:
       - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="old_disk"}', values: 0 0 1 0x40}
