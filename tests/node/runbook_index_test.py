@@ -37,7 +37,7 @@ RUNBOOKS = {
         'Full disk': 'disk_full_test.py',
         'Slow and stalled disks': 'gray_disk_test.py shared_faults_test.py:slow_disks shared_faults_test.py:a_node_that_is_short',
         'Hung disk': 'hung_disk_test.py',
-        **dict.fromkeys(['I/O errors', 'Read errors that last', 'Failing compactions'], 'io_errors_test.py'),
+        **dict.fromkeys(['I/O errors', 'Failing compactions'], 'io_errors_test.py'),
     },
     'install.md': {
         'Package': 'package_test.sh deployment_test.py',
@@ -102,7 +102,7 @@ RUNBOOKS = {
 # Pages and sections that have no steps of their own to follow.
 REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md']
 REFERENCE_SECTIONS = {
-    'alarms.md': ['Alarms and exit codes', 'Exit codes', 'Confirming damage'],
+    'alarms.md': ['Alarms and exit codes', 'Exit codes'],
     'backups.md': ['What a backup holds'],
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
