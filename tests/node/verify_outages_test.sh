@@ -1,5 +1,5 @@
 #!/bin/sh
-# The outages of `quorate verify` meet every fate of a write, and notice one that they did not make.
+# The outages and restores of `quorate verify` meet every fate of a write, and notice one that they did not make.
 # usage: verify_outages_test.sh QUORATE
 set -eu
 quorate=$(realpath "$1")
@@ -9,6 +9,9 @@ cd "$work"
 many='[1-9][0-9][0-9]*'
 for outage in 'switch without' 'fallback on'; do
   grep "^$outage .* $many writes visible, $many overwritten, $many listed, none lost; [1-9]" out || { cat out; exit 1; }
+done
+for copy in paused stopped; do
+  grep "^old disk .* $copy: $many writes visible, $many listed, $many lost that only the discarded disk held" out || { cat out; exit 1; }
 done
 
 # Another client writes a key.

@@ -190,6 +190,18 @@ TEST(OutageFates, EachAcknowledgedWriteIsCountedOnce) {
   EXPECT_EQ(counts.listed, 1U);
 }
 
+TEST(OutageFates, OnlyAMissingWriteOfADiscardedDiskIsCountedAsDiscarded) {
+  FateCounts counts;
+  EXPECT_EQ(JudgeFates({.local = {{"a"}}, .is_discarded = true}, counts), "");
+  EXPECT_EQ(JudgeFates({.local = {{"a"}}, .final_value = "a", .is_discarded = true}, counts), "");
+  EXPECT_EQ(
+      JudgeFates({.local = {{"a", OutageWrite::Reply::kUnknown}}, .is_discarded = true}, counts),
+      "");
+  EXPECT_EQ(counts.discarded, 1U);
+  EXPECT_EQ(counts.visible, 1U);
+  EXPECT_NE(JudgeFates({.strong = {{"s"}}, .is_discarded = true}, counts), "");
+}
+
 TEST(OutageFates, EachViolationIsFound) {
   const auto kind = [](const OutageKey& key) {
     FateCounts counts;

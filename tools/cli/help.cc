@@ -47,6 +47,10 @@ constexpr HelpTopic kTopics[] = {
      "  --clients N  number of concurrent clients (default 8)\n"
      "  --outages N  final rounds (default 1) of a switch without a member and of fallback, with\n"
      "               kills; each write must be visible, overwritten or listed\n"
+     "  --restores N final rounds (default: as --outages) in which a node returns from an old "
+     "copy\n"
+     "               of its disk; only writes that no other disk held may be lost, and are "
+     "counted\n"
      "  --seed N     random seed of the faults\n"
      "  --damage     damage one random file at a time instead, and wait for its repair\n"
      "  --dir, --nodes, --port, --program   as for `dev up`; ports start at 7501",

@@ -24,6 +24,7 @@ struct VerifySettings {
   std::int64_t seconds = 8;  // each
   std::int64_t clients = 8;
   std::int64_t outages = 1;    // rounds of verify_outages.h
+  std::int64_t restores = 1;   // rounds of verify_restores.h
   std::uint64_t seed = 1;      // of the faults; what comes of them is another matter every time
   bool damages_files = false;  // instead of the other faults (verify_damage.h)
 };

@@ -29,16 +29,19 @@ std::string JudgeFates(const OutageKey& key, FateCounts& counts) {
       return "LOST: a strong write was undone";
     ++(is_doubt_visible ? counts.overwritten : counts.visible);
   }
-  bool is_overwritten = false;
+  bool is_accounted_for = false;  // this write or a later one is visible or listed
   for (auto write = key.local.rbegin(); write != key.local.rend(); ++write) {
     const bool is_listed = std::ranges::count(key.listed, write->value) != 0;
     const bool is_visible = write->reply != kNotApplied && write->value == key.final_value;
-    if (write->reply == kAcknowledged) {
-      if (!is_listed && !is_visible && !is_overwritten)
-        return "LOST: an acknowledged write is neither visible, overwritten nor listed";
+    is_accounted_for = is_accounted_for || is_visible || is_listed;
+    if (write->reply != kAcknowledged) continue;
+    if (is_accounted_for) {
       ++(is_listed ? counts.listed : is_visible ? counts.visible : counts.overwritten);
+    } else if (key.is_discarded) {
+      ++counts.discarded;
+    } else {
+      return "LOST: an acknowledged write is neither visible, overwritten nor listed";
     }
-    is_overwritten = is_overwritten || is_visible || is_listed;
   }
   return "";
 }

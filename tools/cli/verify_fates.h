@@ -23,6 +23,8 @@ struct OutageKey {
   std::vector<OutageWrite> strong = {};
   ValueOrAbsent final_value = {};
   std::vector<ValueOrAbsent> listed = {};
+  // No copy of the local writes is known besides that on a disk which was discarded.
+  bool is_discarded = false;
 };
 
 // Of acknowledged writes.
@@ -30,6 +32,7 @@ struct FateCounts {
   std::uint64_t visible = 0;
   std::uint64_t overwritten = 0;
   std::uint64_t listed = 0;
+  std::uint64_t discarded = 0;  // lost with the only disk that held them
 };
 
 // Returns the violation, or nothing.

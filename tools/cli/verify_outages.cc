@@ -4,53 +4,16 @@
 #include <chrono>
 #include <csignal>
 #include <cstdio>
-#include <functional>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
 #include "tools/cli/interrupt.h"
-#include "tools/cli/retrying_client.h"
-#include "tools/cli/verify_clients.h"
-#include "tools/cli/verify_fates.h"
+#include "tools/cli/verify_driver.h"
 
 namespace quorate::cli {
 namespace {
-
-constexpr int kOutageStepMs = 60'000;
-constexpr std::uint64_t kWritesPerOutageStep = 40;
-
-using OutageKeys = std::map<std::string, OutageKey>;
-
-// A connection to one node, which is opened again after a kill.
-class OutageConnection {
- public:
-  OutageConnection(Endpoint node, std::vector<std::string_view> use)
-      : node_(std::move(node)), use_(std::move(use)) {}
-
-  OutageWrite Write(const std::string& key, const ValueOrAbsent& value) {
-    return {value, value ? Send({"SET", key, *value}) : Send({"DEL", key})};
-  }
-  OutageWrite Lock(const std::string& key, const std::string& holder) {
-    return {holder, Send({"SET", key, holder, "NX"})};
-  }
-
- private:
-  OutageWrite::Reply Send(const std::vector<std::string_view>& command) {
-    using enum OutageWrite::Reply;
-    if (!connection_) connection_ = Reach({node_}, 0, use_);
-    if (!connection_) return kNotApplied;
-    const absl::StatusOr<RespReply> reply = connection_->Ask(command, 3'000);
-    if (!reply.ok()) connection_.reset();
-    if (IsUnknown(reply)) return kUnknown;
-    return reply->is_error() || reply->kind == RespReply::Kind::kNull ? kNotApplied : kAcknowledged;
-  }
-
-  const Endpoint node_;
-  const std::vector<std::string_view> use_;
-  std::optional<Connection> connection_;
-};
 
 class OutageClients {
  public:
@@ -153,18 +116,15 @@ class Outage {
         label_(is_fallback_ ? "fallback" : "without"),
         name_(absl::StrCat(label_, "-", round)),
         choice_(Mix(seed, static_cast<std::uint64_t>(2 * round + is_fallback_)) >> 32),
-        nodes_(cluster.Clients()) {
-    std::rotate(nodes_.begin(), nodes_.begin() + static_cast<int>(choice_ % nodes_.size()),
-                nodes_.end());
-  }
+        driver_(cluster, choice_, name_) {}
 
   // Returns the number of failed checks.
   int Run(Form form, nlohmann::ordered_json& reports) {
-    ClientOf(0).Ask({"NS.CREATE", name_, is_fallback_ ? "strong" : "eventual"});
-    if (is_fallback_) ClientOf(0).Ask({"NS.FALLBACK", name_, "ALLOW", "AFTER", "1000"});
-    for (std::size_t i = 0; i < nodes_.size(); ++i) RowsAt(i);
-    Need(cluster_.CutOff(NodeAt(0).number));
-    OutageClients clients(nodes_, name_);
+    driver_.ClientOf(0).Ask({"NS.CREATE", name_, is_fallback_ ? "strong" : "eventual"});
+    if (is_fallback_) driver_.ClientOf(0).Ask({"NS.FALLBACK", name_, "ALLOW", "AFTER", "1000"});
+    for (std::size_t i = 0; i < driver_.endpoints().size(); ++i) driver_.RowsAt(i, name_);
+    Need(cluster_.CutOff(driver_.NodeAt(0).number));
+    OutageClients clients(driver_.endpoints(), name_);
     WritePartitioned(clients);
     clients.StopContending();
     Need(cluster_.CutOff(0));
@@ -173,44 +133,26 @@ class Outage {
   }
 
  private:
-  DevNode& NodeAt(std::size_t i) { return cluster_.nodes()[(choice_ + i) % nodes_.size()]; }
-  RetryingClient ClientOf(std::size_t i) const { return RetryingClient({{nodes_[i]}, "", {}, ""}); }
-
-  void Await(const char* what, const std::function<bool()>& holds) const {
-    const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(kOutageStepMs);
-    for (; !holds(); Sleep(kPauseMs)) {
-      if (WasInterrupted() || std::chrono::steady_clock::now() >= until)
-        throw Failure(kNoAnswer, absl::StrCat("timed out waiting for ", what, " in ", name_));
-    }
-  }
-  void AwaitWrites(const std::function<std::uint64_t()>& count) const {
-    const std::uint64_t wanted = count() + kWritesPerOutageStep;
-    Await("acknowledged writes", [&] { return count() >= wanted; });
-  }
-
   void KillAndRestart(std::size_t i) {
     ++kills_;
-    DevNode& node = NodeAt(i);
-    Need(cluster_.Signal(node, SIGKILL));
-    WaitForEnd(node.process, kOutageStepMs);
-    Need(cluster_.Start(node));
-    Await("a restart", [&] { return cluster_.Talk(node).ok(); });
+    driver_.Stop(i, SIGKILL);
+    driver_.Start(i);
     Need(cluster_.CutOff(cluster_.cut_off()));  // the node has forgotten it
   }
 
   void WritePartitioned(const OutageClients& clients) {
-    AwaitWrites([&] { return clients.own_writes(); });
+    driver_.AwaitWrites([&] { return clients.own_writes(); });
     if (!is_fallback_) {
-      const std::string absentee = std::to_string(NodeAt(0).number);
+      const std::string absentee = std::to_string(driver_.NodeAt(0).number);
       const RetryingClient::Command command = {"NS.MODE", name_, "strong", "WITHOUT", absentee};
-      ClientOf(1).Ask(command);
+      driver_.ClientOf(1).Ask(command);
       KillAndRestart(1);
-      Await("the switch", [&] { return ClientOf(2).Ask(command).text == "OK"; });
+      driver_.Await("the switch", [&] { return driver_.ClientOf(2).Ask(command).text == "OK"; });
     }
-    AwaitWrites([&] { return clients.contended_writes(); });
+    driver_.AwaitWrites([&] { return clients.contended_writes(); });
     KillAndRestart(0);
     KillAndRestart(2);
-    AwaitWrites([&] { return clients.contended_writes(); });
+    driver_.AwaitWrites([&] { return clients.contended_writes(); });
   }
 
   void Drain(const OutageClients& clients) {
@@ -218,73 +160,33 @@ class Outage {
       Sleep(static_cast<int>(Mix(choice_, i) % 400));
       KillAndRestart(i);
     }
-    AwaitWrites([&] { return clients.own_writes(); });
-    if (is_fallback_) ClientOf(1).Ask({"NS.FALLBACK", name_, "DENY"});
-    Await("the late writes", [this] {
-      const RespReply info = ClientOf(1).Ask({"NS.INFO", name_});
+    driver_.AwaitWrites([&] { return clients.own_writes(); });
+    if (is_fallback_) driver_.ClientOf(1).Ask({"NS.FALLBACK", name_, "DENY"});
+    driver_.Await("the late writes", [this] {
+      const RespReply info = driver_.ClientOf(1).Ask({"NS.INFO", name_});
       const RespReply* const late = info.Find("late_writes");
       return info.Find("fallback") == nullptr && FieldOf(info, "mode").text == "strong" &&
              NumberOf(info, "leader") != 0 &&
              (late == nullptr || FieldOf(*late, "owed_by").parts.empty());
     });
-    Need(cluster_.WaitUntilUp(cluster_.Numbers(), kOutageStepMs));
+    driver_.AwaitAllNodes();
   }
 
-  ShownRows RowsAt(std::size_t i) const {
-    RetryingClient client = ClientOf(i);
-    Await("the namespace", [&] { return client.Use(name_); });
-    ShownRows rows;
-    for (std::string from;;) {
-      const RespReply page = client.Ask({"KV.RANGE", from, ""});
-      const std::vector<RespReply>& found = page.parts.at(0).parts;
-      for (std::size_t k = 0; k + 1 < found.size(); k += 2) rows[found[k].text] = found[k + 1].text;
-      if (page.parts.at(1).kind == RespReply::Kind::kNull) return rows;
-      from = page.parts[1].text;
-    }
-  }
-
-  void ReadLateList(OutageKeys& keys) const {
-    RetryingClient client = ClientOf(1);
-    std::string cursor;
-    do {
-      const RespReply page = client.Ask({"NS.LATE", name_, cursor});
-      for (const RespReply& record : FieldOf(page, "records").parts) {
-        const RespReply& value = FieldOf(record, "value");
-        keys[FieldOf(record, "key").text].listed.push_back(
-            value.kind == RespReply::Kind::kNull ? ValueOrAbsent() : value.text);
-      }
-      cursor = FieldOf(page, "next").text;
-    } while (!cursor.empty());
-  }
-
-  // Returns the first violation of each kind.
   std::vector<std::string> Judge(OutageKeys keys) {
-    ShownRows rows;
+    std::optional<ShownRows> rows;
     // A write in doubt may still commit between two of these reads.
-    Await("equal replicas", [&] {
-      rows = RowsAt(0);
-      for (std::size_t i = 1; i < nodes_.size(); ++i) {
-        if (RowsAt(i) != rows) return false;
-      }
-      return true;
+    driver_.Await("equal replicas", [&] {
+      rows = driver_.EqualRows(name_);
+      return rows.has_value();
     });
-    for (const auto& [key, value] : rows) keys[key].final_value = value;
-    ReadLateList(keys);
-    std::vector<std::string> broken;
-    for (const auto& [name, key] : keys) {
-      const std::string why = JudgeFates(key, counts_);
-      const auto is_same = [&why](const std::string& known) { return known.starts_with(why); };
-      if (!why.empty() && std::ranges::none_of(broken, is_same))
-        broken.push_back(absl::StrCat(why, " (", Printable(name), " in ", name_, ")"));
-    }
-    return broken;
+    return driver_.Judge(name_, std::move(keys), rows.value_or(ShownRows()), counts_);
   }
 
   int Report(const std::vector<std::string>& broken, std::uint64_t lock_grants, Form form,
              nlohmann::ordered_json& reports) {
     if (form == Form::kJson) {
       reports.push_back({{"outage", label_},
-                         {"node", NodeAt(0).number},
+                         {"node", driver_.NodeAt(0).number},
                          {"kills", kills_},
                          {"visible", counts_.visible},
                          {"overwritten", counts_.overwritten},
@@ -294,7 +196,7 @@ class Outage {
       return static_cast<int>(broken.size());
     }
     std::string line = absl::StrCat(is_fallback_ ? "fallback on" : "switch without", " node ",
-                                    NodeAt(0).number, ": ", Counted(kills_, "kill"));
+                                    driver_.NodeAt(0).number, ": ", Counted(kills_, "kill"));
     if (broken.empty()) {
       absl::StrAppend(&line, "; ", counts_.visible, " writes visible, ", counts_.overwritten,
                       " overwritten, ", counts_.listed, " listed, none lost; ",
@@ -311,7 +213,7 @@ class Outage {
   const char* const label_;
   const std::string name_;
   const std::uint64_t choice_;
-  std::vector<Endpoint> nodes_;
+  const ClusterDriver driver_;
   int kills_ = 0;
   FateCounts counts_;
 };

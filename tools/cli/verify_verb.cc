@@ -10,6 +10,7 @@
 #include "tools/cli/verbs.h"
 #include "tools/cli/verify.h"
 #include "tools/cli/verify_outages.h"
+#include "tools/cli/verify_restores.h"
 
 namespace quorate::cli {
 
@@ -21,6 +22,7 @@ int RunVerify(Args args, Form form) {
   settings.seed = static_cast<std::uint64_t>(args.Number("--seed", 1));
   settings.damages_files = args.Has("--damage");
   settings.outages = args.Number("--outages", settings.damages_files ? 0 : settings.outages);
+  settings.restores = args.Number("--restores", settings.outages);
   const Wanted wanted = TakeWanted(args, "quorate-verify");
   args.End();
   if (settings.phases < 1 || settings.seconds < 1 || settings.clients < 1)
@@ -38,6 +40,8 @@ int RunVerify(Args args, Form form) {
   absl::StatusOr<int> broken = Verify(cluster, settings, form);
   nlohmann::ordered_json outages = nlohmann::ordered_json::array();
   if (broken.ok() && *broken == 0) broken = VerifyOutages(cluster, settings, form, outages);
+  nlohmann::ordered_json restores = nlohmann::ordered_json::array();
+  if (broken.ok() && *broken == 0) broken = VerifyRestores(cluster, settings, form, restores);
   BringDown(cluster);
   if (absl::IsCancelled(broken.status())) {
     std::filesystem::remove_all(cluster.folder(), error);
@@ -51,7 +55,8 @@ int RunVerify(Args args, Form form) {
   if (form == Form::kJson) {
     PrintJsonLine({{"broken", *broken},
                    {"folder", *broken == 0 ? "" : cluster.folder()},
-                   {"outages", outages}});
+                   {"outages", outages},
+                   {"restores", restores}});
   } else if (*broken == 0) {
     std::puts("all checks passed");
   } else {
