@@ -190,7 +190,7 @@ class LateWritesTest(unittest.TestCase):
         self.switch_without_3()
         self.wait_for_events(1, 'late.owed')
         process = self.cluster.processes[3]
-        process.send_signal(signal.SIGSTOP)  # peers refuse a copy from an earlier boot
+        process.send_signal(signal.SIGSTOP)
         os.waitpid(process.pid, os.WUNTRACED)
         shutil.copytree(self.cluster.data(3), self.directory / 'copy')
         process.send_signal(signal.SIGCONT)

@@ -11,10 +11,12 @@ import signal
 import subprocess
 import sys
 import tarfile
+import time
 import unittest
 import urllib.request
 
 import common
+from admin_api import alarms
 from common import wait_until
 from local_cluster import Cluster
 
@@ -24,10 +26,12 @@ PORT = 16040  # the fixture holds its members' addresses
 ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
 
 
-class OldDiskTest(unittest.TestCase):
+class ClusterCase(unittest.TestCase):
+    settings: dict[str, int] = {}
+
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(common.memory_directory()))
-        self.cluster = self.enterContext(Cluster(self.folder, PORT, allow_faults=True, balance_leaders=False))
+        self.cluster = self.enterContext(Cluster(self.folder, PORT, allow_faults=True, balance_leaders=False, **self.settings))
         self.cluster.create(NODE)
         self.cluster.wait_for_latest_version()
         self.run_on(1, 'SET', 'first', 1)
@@ -70,6 +74,8 @@ class OldDiskTest(unittest.TestCase):
             shutil.rmtree(self.cluster.data(node))
             shutil.move(self.folder / f'copy{node}', self.cluster.data(node))
 
+
+class OldDiskTest(ClusterCase):
     def write_without_node_2(self):
         with self.cluster.client(1) as one, self.cluster.client(3) as three:
             for client in (one, three):
@@ -221,6 +227,119 @@ class OldDiskTest(unittest.TestCase):
             self.cluster.start(NODE, *nodes)
         common.wait_for_progress(writers)
         self.assertEqual([self.cluster.events(node, 'node.old_disk') for node in self.cluster.ids], [[]] * 3)
+
+
+class EventualTest(ClusterCase):
+    """Node 3 accepts eventual writes on its old disk before it meets a peer."""
+    settings = {'snapshot_every': 20, 'log_keep': 2, 'log_budget_mb': 1}
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.expected: dict[str, str] = {}
+        self.run_on(1, 'NS.CREATE', 'carts', 'strong')
+        self.write(3, 'compacted', 200)  # so that no lost state can be rebuilt from the log
+        with self.cluster.client(1) as client:
+            client.switch('carts', 'eventual')
+        self.write(3, 'first', 1, 'all')
+        self.cluster.stop(3)  # flushes its stores, so that a copy knows the namespace
+        self.cluster.start(NODE, 3)
+        self.write(3, 'common', 2, 'all')
+
+    def write(self, node: int, prefix: str, count: int, copies: int | str = 1) -> None:
+        with self.cluster.client(node, 'carts') as client:
+            for number in range(count):
+                client.retry('KV.PUT', f'{prefix}{number}', prefix, 'W', copies)
+                self.expected[f'{prefix}{number}'] = prefix
+
+    def restore_alone(self) -> None:
+        self.cluster.kill()
+        self.restore(3)
+        self.cluster.start(NODE, 3)
+
+    def wait_for_rows(self) -> None:
+        for node in self.cluster.ids:
+            with self.cluster.client(node, 'carts') as client:
+                with contextlib.suppress(AssertionError):  # the assertion below shows the difference
+                    wait_until(lambda: client.rows() == self.expected, f'node {node} has all keys')
+                self.assertEqual(client.rows(), self.expected, f'node {node}')
+
+    def expect_convergence(self) -> None:
+        """Also of later writes, and after a switch, which needs every log on every node."""
+        self.wait_for_rows()
+        for node in self.cluster.ids:
+            self.write(node, f'later{node}-', 3, 'all')
+        self.wait_for_rows()
+        with self.cluster.client(1) as client:
+            client.switch('carts', 'strong')
+        self.wait_for_rows()
+        # These outlast their cause. The second is about Raft: the first peer that node 3 meets may not have heard it since the copy.
+        lasting = {'old_disk', 'writes_may_be_missing'}
+        for node in self.cluster.ids:
+            wait_until(lambda: alarms(self.cluster, node) <= lasting, f'the other alarms of node {node} have cleared')
+            raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
+            self.assertEqual(raised & {'origin_forked', 'replica_diverged'}, set(), f'node {node}')
+
+    def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_exceed_their_log_budget(self) -> None:
+        self.run_on(1, 'CLUSTER.CUT', 2, 3)
+        self.snapshot(3)
+        self.write(3, 'forgotten', 20, 'quorum')
+        self.run_on(2, 'CLUSTER.CUT', 1, 3)
+        self.cluster.kill(3)
+        self.restore(3)
+        self.run_on(1, 'CLUSTER.CUT', 2)
+        self.cluster.start(NODE, 3)
+        self.write(3, 'new', 20, 'quorum')
+        with self.cluster.client(3, 'carts') as client:
+            for _ in range(100):
+                client.retry('KV.PUT', 'filler', os.urandom(50_000), 'W', 'quorum')
+                time.sleep(0.03)  # compaction runs in the background
+            client.retry('DEL', 'filler')
+        for node in (1, 2):
+            self.run_on(node, 'CLUSTER.CUT')
+        self.expect_convergence()
+
+    def test_writes_in_an_era_that_has_ended_are_listed(self) -> None:
+        self.snapshot(3)
+        with self.cluster.client(1) as client:
+            client.switch('carts', 'strong')
+        self.write(1, 'strong', 1)
+        self.restore_alone()
+        late = {f'alone{number}'.encode(): b'late' for number in range(20)}
+        with self.cluster.client(3, 'carts') as client:
+            for key, value in late.items():
+                client.retry('SET', key, value)
+        self.cluster.start(NODE, 1, 2)
+
+        def listed() -> list[tuple[bytes, bytes]]:
+            with self.cluster.client(1) as client:
+                records = client.fields('NS.LATE', 'carts')['records']
+            fields = [dict(zip(record[::2], record[1::2])) for record in records]
+            return sorted((record[b'key'], record[b'value']) for record in fields)
+
+        wait_until(lambda: len(listed()) >= len(late), 'the writes are listed')
+        self.write(3, 'rejoined', 1)
+        self.wait_for_rows()
+        self.assertEqual(listed(), sorted(late.items()))
+
+    def test_a_copy_of_a_stopped_node(self) -> None:
+        self.cluster.stop(3)
+        subprocess.run(['cp', '-a', self.cluster.data(3), self.folder / 'copy3'], check=True)
+        self.cluster.start(NODE, 3)
+        self.write(3, 'forgotten', 20, 'all')
+        self.restore_alone()
+        self.write(3, 'alone', 30)  # more than it has forgotten, so that no count of entries shows the loss
+        self.cluster.start(NODE, 1, 2)
+        self.expect_convergence()
+
+    def test_the_restored_node_also_loses_its_state(self) -> None:
+        self.snapshot(3)
+        self.write(3, 'forgotten', 20, 'all')
+        self.restore_alone()
+        self.write(3, 'alone', 5)
+        self.cluster.stop(3)
+        shutil.rmtree(self.cluster.data(3) / 'map')
+        self.cluster.start(NODE, 1, 2, 3)
+        self.expect_convergence()
 
 
 if __name__ == '__main__':

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Real nodes whose state store is deleted, replaced by an old copy, or has diverged, repair it from the other members.
-So does a node that returns from a disk snapshot and forks its origin log.
 
 usage: repair_test.py QUORATE QUORATE_NODE
 """
@@ -9,7 +8,6 @@ import json
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 import sys
 import unittest
@@ -17,7 +15,6 @@ import urllib.request
 
 import common
 from common import ask, wait_until
-from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = int(os.environ.get('PORT', '17961'))
@@ -116,70 +113,6 @@ class RepairTest(unittest.TestCase):
         self.start(1)
         self.wait_for_value(1, 'new')
         self.wait_for_event(1, 'namespace.repaired')
-
-    def test_a_disk_snapshot_loses_no_eventual_write(self):
-        self.fork(written_alone=30)  # more than it has forgotten, so that no vector shows the loss
-
-    def test_a_fork_is_repaired_without_a_state(self):
-        self.fork(written_alone=5, loses_state=True)
-
-    def fork(self, written_alone, loses_state=False):
-        cluster = self.enterContext(Cluster(self.folder, PORT, snapshot_every=20, log_keep=2))
-        expected = {}
-
-        def write(node, prefix, count):
-            with cluster.client(node, 'e') as client:
-                for number in range(count):
-                    self.assertEqual(client.retry('SET', f'{prefix}{number}', prefix), 'OK')
-                    expected[f'{prefix}{number}'] = prefix
-
-        def wait_for_all_writes():
-            for node in NODES:
-                with cluster.client(node, 'e') as client:
-                    wait_until(lambda: client.rows() == expected, f'node {node} has all {len(expected)} keys')
-
-        cluster.create(NODE)
-        cluster.wait_for_latest_version()
-        with cluster.client(1) as client:
-            client.retry('NS.CREATE', 'e', 'strong')
-            write(3, 'compacted', 200)
-            client.switch('e', 'eventual')
-        write(3, 'first', 1)
-        cluster.stop(3)  # flushes its stores, so that the copy knows the namespace
-        cluster.start(NODE, 3)
-        write(3, 'common', 2)
-        wait_for_all_writes()
-
-        process = cluster.processes[3]
-        process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-        shutil.copytree(cluster.data(3), self.folder / 'copy')
-        process.send_signal(signal.SIGCONT)
-        write(3, 'forgotten', 20)
-        wait_for_all_writes()
-
-        cluster.kill()
-        shutil.rmtree(cluster.data(3))
-        shutil.move(self.folder / 'copy', cluster.data(3))
-        cluster.start(NODE, 3)
-        write(3, 'alone', written_alone)
-        if loses_state:
-            cluster.stop(3)
-            shutil.rmtree(cluster.data(3) / 'map')
-            cluster.start(NODE, 3)
-            wait_until(lambda: cluster.events(3, 'namespace.state_lost'), 'node 3 has lost its state')
-        cluster.start(NODE, 1, 2)
-        wait_until(lambda: alarm(3, 'origin_forked'), 'node 3 raises the alarm')
-        wait_for_all_writes()
-        for node in NODES:
-            write(node, f'later{node}-', 3)
-        wait_for_all_writes()
-        wait_until(lambda: all(alarm(node, 'origin_forked') is False for node in NODES), 'the alarm clears')
-
-        cluster.stop(3)
-        cluster.start(NODE, 3)
-        write(3, 'restarted', 3)
-        wait_for_all_writes()
 
     def diverge(self, limits):
         """At cluster version 1 each node applies writes under its own size limit. The cluster is then upgraded."""

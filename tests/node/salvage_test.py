@@ -47,6 +47,7 @@ class SalvageTest(unittest.TestCase):
         self.cluster.create(NODE)
         self.namespace = namespace
         if namespace:
+            self.cluster.wait_for_latest_version()  # all writes then go to the log of this boot
             with self.cluster.client(1) as client:
                 client.retry('NS.CREATE', namespace, 'eventual')
         rows = list(ROWS.items())
@@ -190,7 +191,7 @@ class SalvageTest(unittest.TestCase):
         self.fill('carts')
         self.damage_log('key0500')
         report, rows = self.salvage()
-        self.assertEqual(report, 'lost in namespace 1: entry 26 of origin 1 in era 0\n')
+        self.assertRegex(report, r'\Alost in namespace 1: entry 26 of origin 1\.\d+ in era 0\n\Z')
         self.assertEqual(ROWS.keys() - rows.keys(), {f'key{row:04}' for row in range(500, 520)})
 
 
@@ -243,8 +244,9 @@ class SurvivorsTest(unittest.TestCase):
             self.assertEqual(self.salvage(order, node), (report, rows), (order, node))
         self.assertEqual(self.salvage(['node3', 'node1', 'node2'], 1), ('nothing was lost\n', rows))
 
-    def test_both_branches_of_a_forked_origin_are_kept(self):
+    def test_the_writes_of_two_copies_of_one_node_are_kept(self) -> None:
         cluster = self.cluster
+        cluster.wait_for_latest_version()
         cluster.kill()
         shutil.copytree(cluster.data(1), cluster.directory / 'copy')
         for data in ('node1', 'copy'):
@@ -253,8 +255,8 @@ class SurvivorsTest(unittest.TestCase):
             self.send(1, 'carts', ('SET', data, 1))
             cluster.kill()
         report, rows = self.salvage(['node1', 'copy'], 1)
-        self.assertIn('forked', report)
         self.assertEqual(rows['carts'].keys(), {'deleted', 'node1', 'copy'})
+        self.assertRegex(report, '^all writes in these directories were kept')
 
     def test_wrong_arguments_change_nothing(self):
         cluster = self.cluster
