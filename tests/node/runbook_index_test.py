@@ -21,7 +21,7 @@ RUNBOOKS = {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore',
         'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
-        'An old copy in a running cluster': 'old_disk_test.py repair_test.py:a_disk_snapshot',
+        'An old copy in a running cluster': 'old_disk_test.py',
     },
     'clocks.md': {
         'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',
@@ -39,6 +39,9 @@ RUNBOOKS = {
         'Hung disk': 'hung_disk_test.py',
         **dict.fromkeys(['I/O errors', 'Failing compactions'], 'io_errors_test.py'),
     },
+    'forked-log.md': dict.fromkeys(
+        ['A forked log', '1. Copy the data directories', '2. Merge them', '3. Restore the namespace', '4. Replace the member'],
+        'runbooks_test.py:a_forked_log'),
     'install.md': {
         'Package': 'package_test.sh deployment_test.py',
         'Containers': 'package_test.sh',

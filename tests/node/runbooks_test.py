@@ -17,7 +17,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-from admin_api import get, health, is_ready, metrics, move_leader, wait_until_ready
+from admin_api import get, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
 from common import wait_until
 from local_cluster import Cluster
 
@@ -142,6 +142,86 @@ class MembersTest(Runbook):
         self.change_members('Remove node 3', {'remove 3': 'remove 4 --lost'})
         self.wait_for_members(1, 2, 3)
         self.shell('quorate ns mode carts strong --watch')  # would wait for an unfinished change
+
+
+class ForkedLogTest(Runbook):
+    def send(self, node: int, *words: str | int) -> None:
+        with self.cluster.client(node, 'carts') as client:
+            client.retry(*words)
+
+    def fork(self) -> None:
+        """Node 2 gets the writes that node 3 forgets, and node 1 those that it accepts on its old disk."""
+        cluster = self.cluster
+        cluster.stop(3)  # flushes its stores, so that the copy knows the namespace
+        cluster.start(NODE, 3)
+        self.send(3, 'KV.PUT', 'both', 'common', 'W', 'all')
+        self.send(1, 'CLUSTER.CUT', 2, 3)
+        process = cluster.processes[3]
+        process.send_signal(signal.SIGSTOP)  # below version 7, peers refuse a copy of an earlier boot
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+        shutil.copytree(cluster.data(3), self.directory / 'copy')
+        process.send_signal(signal.SIGCONT)
+        for key in ('forgotten', 'both'):
+            self.send(3, 'KV.PUT', key, 'old', 'W', 'quorum')
+        self.send(2, 'CLUSTER.CUT', 1, 3)
+        cluster.kill(3)
+        shutil.rmtree(cluster.data(3))
+        (self.directory / 'copy').rename(cluster.data(3))
+        self.send(1, 'CLUSTER.CUT', 2)
+        cluster.start(NODE, 3)
+        for key in ('replicated', 'both'):
+            self.send(3, 'KV.PUT', key, 'new', 'W', 'quorum')
+        self.send(1, 'CLUSTER.CUT', 2, 3)
+        self.send(3, 'SET', 'alone', 'new', 'EX', 10_000)
+        self.send(3, 'DEL', 'doomed')
+        for node in (2, 1):
+            self.send(node, 'CLUSTER.CUT')
+
+    def test_a_forked_log(self) -> None:
+        def command(start: str) -> str:
+            return documented('forked-log.md', start)
+
+        cluster = self.cluster
+        self.create(max_cluster_version=6, allow_faults=True)
+        wait_until_version(cluster, 6, 1, 2, 3)
+        self.send(1, 'KV.PUT', 'doomed', 1, 'W', 'all')
+        self.fork()
+        self.assertEqual(cluster.processes[3].wait(60), 65)
+        del cluster.processes[3]
+        self.assertRegex(cluster.events(3, 'node.stopped')[-1]['why'], '^origin-forked.*"A forked log"')
+        wait_until(lambda: self.alarm(1, 'origin_forked') or self.alarm(2, 'origin_forked'), 'a peer raises the alarm')
+
+        copy = command('systemctl stop').split(' && ')[1]
+        for node in (1, 2):
+            cluster.stop(node)
+            self.shell(copy, {'/var/lib/quorate': f'node{node}', 'DATA1': f'DATA{node}'})
+            cluster.start(NODE, node)
+        cluster.data(3).rename(self.directory / 'DATA3')
+
+        self.assertIn(command('possibly some writes'), self.shell(command('quorate-node alone')))
+        run = [NODE, *command('quorate-node run').split()[1:-1]]
+        with subprocess.Popen(run, cwd=self.directory, stderr=subprocess.DEVNULL) as rescue:
+            try:
+                probe = [QUORATE, *command('quorate health --at').split()[1:]]
+                wait_until(lambda: subprocess.run(probe, capture_output=True, check=False).returncode == 0, 'the temporary node is ready')
+                self.shell(command('quorate backup'))
+            finally:
+                rescue.terminate()
+
+        wait_until_ready(cluster, 1, 2)
+        self.shell(command('quorate ns drop'))
+        self.shell(command('quorate restore'))
+
+        self.join(4)
+        self.shell(command('quorate members replace'), {'db4:7100': peer(4)})
+        self.assert_serve(1, 2, 4)
+        wait_until(lambda: health(QUORATE, cluster, at=(1, 2, 4))[0] == 0, 'the cluster is healthy')
+        for node in (1, 2, 4):
+            with cluster.client(node, 'carts') as client:
+                self.assertEqual(client.retry('MGET', 'forgotten', 'replicated', 'alone', 'both', 'doomed'),
+                                 [b'old', b'new', b'new', b'new', None])
+                self.assertGreater(client.retry('TTL', 'alone'), 0)
+            wait_until(lambda: not self.alarm(node, 'origin_forked'), f'the alarm of node {node} clears')
 
 
 class StorageTest(Runbook):
