@@ -16,7 +16,7 @@ import unittest
 import urllib.request
 
 import common
-from admin_api import alarms
+from admin_api import alarms, metrics, move_leader
 from common import wait_until
 from local_cluster import Cluster
 
@@ -279,9 +279,29 @@ class EventualTest(ClusterCase):
             raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
             self.assertEqual(raised & {'origin_forked', 'replica_diverged'}, set(), f'node {node}')
 
-    def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_exceed_their_log_budget(self) -> None:
+    def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_compact(self) -> None:
+        self.compact_without_node_2(forgotten_leaders=())
+        self.partition()
+        self.expect_convergence()
+
+    def test_that_peer_also_has_the_latest_term(self) -> None:
+        """It then wins the election after the partition, and contradicts what the others have committed."""
+        self.compact_without_node_2(forgotten_leaders=(3, 2, 3, 2))
+        self.partition(3)
+        wait_until(lambda: metrics(self.cluster, 2)['namespace_is_leader{namespace="carts"}'] == 1, 'node 2 leads')
+        self.partition()
+        self.expect_convergence()
+
+    def partition(self, *nodes: int) -> None:
+        for node in (1, 2):
+            self.run_on(node, 'CLUSTER.CUT', *nodes)
+
+    def compact_without_node_2(self, forgotten_leaders: tuple[int, ...]) -> None:
+        move_leader(self.cluster, 'carts', 2)
         self.run_on(1, 'CLUSTER.CUT', 2, 3)
         self.snapshot(3)
+        for node in forgotten_leaders:
+            move_leader(self.cluster, 'carts', node)
         self.write(3, 'forgotten', 20, 'quorum')
         self.run_on(2, 'CLUSTER.CUT', 1, 3)
         self.cluster.kill(3)
@@ -291,12 +311,9 @@ class EventualTest(ClusterCase):
         self.write(3, 'new', 20, 'quorum')
         with self.cluster.client(3, 'carts') as client:
             for _ in range(100):
-                client.retry('KV.PUT', 'filler', os.urandom(50_000), 'W', 'quorum')
+                client.retry('KV.PUT', 'filler', os.urandom(25_000).hex(), 'W', 'quorum')
                 time.sleep(0.03)  # compaction runs in the background
             client.retry('DEL', 'filler')
-        for node in (1, 2):
-            self.run_on(node, 'CLUSTER.CUT')
-        self.expect_convergence()
 
     def test_writes_in_an_era_that_has_ended_are_listed(self) -> None:
         self.snapshot(3)
