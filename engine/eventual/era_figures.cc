@@ -26,7 +26,8 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
         member == core.self ? reported.Of(origin)
                             : core.lag.Held(member, {origin, reported.Of(origin)});
     const OriginSeq upto = held.value_or(OriginSeq());
-    if (upto >= last) continue;
+    const bool may_be_sealed = upto == OriginSeq() && reported.seal() > core.logs.have().seal();
+    if (upto >= last || (may_be_sealed && MayHoldSealed(reported, origin))) continue;
     lag.entries += last.value() - upto.value();
     if (const std::optional<Stamp> oldest = core.lag.OldestMissing(member, origin, held))
       lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});

@@ -1,6 +1,7 @@
 #include "sim/check/lag.h"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <optional>
 #include <utility>
@@ -167,7 +168,7 @@ class LagCheck::Ledger {
       };
       const auto [first, last] = observer.appended[one.first];
       const OriginSeq held = era.members[member].written.Of(one.first);
-      // Of a sealed log, a node keeps only the end.
+      // Of a sealed log, a node keeps only the end, and reports name neither.
       if (held < last && sealed.Of(one.first) == OriginSeq()) {
         bounds.min_entries += last.value() - held.value();
         const OriginSeq before = std::max(held, OriginSeq(first.value() - 1));
@@ -191,8 +192,8 @@ class LagCheck::Ledger {
 
   void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now, const Eras& eras) {
     const Raft& raft = *replica.group(group);
-    const VersionVector sealed = eras.SealedAt(
-        {group, raft.mode().era}, std::max(raft.applied(), raft.log().start().entry.index));
+    const VersionVector sealed =
+        eras.SealedAt({group, raft.mode().era}, Index(std::numeric_limits<std::uint64_t>::max()));
     const EraFigures figures = replica.Figures(now, group).value_or(EraFigures());
     const auto expect = [&](auto shown, auto min, auto max, const char* what, NodeId member) {
       verdicts_.Expect(Check::kLagIsTrue, min <= shown && shown <= max, [&] {
