@@ -40,12 +40,13 @@ void Raft::OnVoteRequest(StepContext& context, NodeId from, const VoteRequest& r
     Send(context, from, reply);
   };
   const bool up_to_date =
+      (request.kind == VoteKind::kSurvivorVote && needs_state_) ||
       request.last.term > log_.last().term ||
       (request.last.term == log_.last().term && request.last.index >= log_.last().index);
 
   // Whoever hears from a leader takes part in no other's election, and does not even take the term. The
   // leader's own new campaign is no disturbance (hashicorp/raft #74); one that a leader ordered passes.
-  if (request.kind != VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
+  if (request.kind < VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
     SOMETIMES(request.kind == VoteKind::kPreVote, "prevote.refused_for_leader");
     return refuse(DropReason::kHasLeader);
   }

@@ -36,6 +36,8 @@ const char* NameOf(VoteKind kind) {
       return "pre";
     case VoteKind::kVote:
       return "vote";
+    case VoteKind::kSurvivorVote:
+      return "survivor";
     case VoteKind::kTransferVote:
       return "transfer";
   }

@@ -21,6 +21,9 @@ enum class VoteKind : std::uint8_t {  // stored: do not renumber
   kPreVote = 1,
   kVote = 2,
   kTransferVote = 3,  // ordered by the leader: passes leader stickiness
+  // The leader's log contradicts the candidate's committed entries, and its state cannot replace the candidate's. It passes leader
+  // stickiness, and a voter that needs a state grants it whatever its log. Needs cluster version 7.
+  kSurvivorVote = 4,
 };
 
 struct VoteRequest {

@@ -69,4 +69,12 @@ void Raft::OnCommittedEntriesLost(StepContext& context) {
   if (state_fault_ == StateFault::kNone) DiscardState(context, StateFault::kDiverged);
 }
 
+// Otherwise the leader would wait for this node's state, and this node for the leader's.
+void Raft::KeepOwnBranch(StepContext& context) {
+  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() || !Promotable())
+    return;
+  has_lost_branch_ = needs_state_ = false;
+  BecomeCandidate(context, VoteKind::kSurvivorVote);
+}
+
 }  // namespace quorate

@@ -455,8 +455,9 @@ void Raft::InstallState(StepContext& context) {
   } else {
     incoming.write = context.out.Record(ResetLog{group_, start});
     log_.Reset(start, incoming.write);
-    if (std::exchange(has_lost_branch_, false)) commit_ = entry.index;
+    if (has_lost_branch_) commit_ = entry.index;
   }
+  has_lost_branch_ = false;
   const auto stands_for = [&](Index& at) {
     if (at <= entry.index || at > log_.last().index) at = Index();
   };

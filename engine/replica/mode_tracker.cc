@@ -266,7 +266,12 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
   }
   if (incoming.phase != InstallPhase::kWaiting) return;
-  if (fit == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
+  if (fit == SnapshotFit::kTooOld) {
+    raft->RefuseWaitingState(context.step);
+    if (!slot->era.logs().HasGap() && !slot->era.state().has_diverged())
+      raft->KeepOwnBranch(context.step);
+    return;
+  }
   // A write that finds the snapshot's rows must be later than all of them, but the sealed logs never arrive.
   if (merged.sealed()) slot->era.core().clock.Witness(merged.sealed()->ends.latest());
   if (raft->TakeWaitingState()) context.groups.RequestFlush();

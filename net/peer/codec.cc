@@ -111,7 +111,7 @@ void GetEnum(Decoder& in, Enum& value, Enum last) {
   if (number < 1 || number > static_cast<std::uint8_t>(last)) return in.Fail();
   value = static_cast<Enum>(number);
 }
-void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVote); }
+void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kSurvivorVote); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
 void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kLate); }
@@ -274,7 +274,7 @@ void GetList(Decoder& in, List& list, std::size_t least_bytes) {
 // ---- messages, in the order of the list -------------------------------------------------------------
 
 QUORATE_WIRE_FIELDS(VoteRequest, m.term, m.kind, m.proposed, m.campaign, m.last)
-QUORATE_WIRE_FIELDS(VoteReply, m.term, WithFlag(m.kind, m.is_recovering, VoteKind::kTransferVote),
+QUORATE_WIRE_FIELDS(VoteReply, m.term, WithFlag(m.kind, m.is_recovering, VoteKind::kSurvivorVote),
                     m.proposed, m.campaign, m.granted, m.reason)
 
 void Put(WireEncoder& out, const AppendRequest& m) {

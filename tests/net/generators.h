@@ -130,7 +130,7 @@ inline SnapshotName AnySnapshotName() {
 }
 
 inline VoteReply AnyVoteReply() {
-  VoteReply reply{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote), Any<Term>(),
+  VoteReply reply{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kSurvivorVote), Any<Term>(),
                   Any<Campaign>()};
   reply.granted = AnyFlag();
   reply.is_recovering = AnyFlag();
@@ -272,7 +272,7 @@ inline Message MessageOfKind(std::size_t kind) {
   static_assert(NumberOfMessageKinds() == 31, "draw the new kind of message too");
   switch (kind) {
     case 0:
-      return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
+      return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kSurvivorVote),
                          Any<Term>(), Any<Campaign>(), AnyEntryId()};
     case 1:
       return AnyVoteReply();
