@@ -242,6 +242,19 @@ void ModeTracker::OnMapReplaced(ReplicaContext& context, const GenerationSwitche
   });
 }
 
+namespace {
+
+// Whether the snapshot lists a log that this node lacks, and that its sender has sealed since. No peer need keep that log.
+bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot) {
+  const PeerReport* const peer = era.reports().Find(sender);
+  return peer != nullptr && peer->last.have.seal() > snapshot.seal() &&
+         std::ranges::any_of(snapshot.origins(), [&](const OriginAt& at) {
+           return !era.logs().have().Holds(at) && !peer->last.have.Holds(at);
+         });
+}
+
+}  // namespace
+
 // A snapshot of an eventual era covers entries that peers may later fetch from this node. So the node joins the era, and
 // the snapshot waits until the origin logs hold those entries.
 void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
@@ -260,7 +273,8 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   const VersionVector& merged = incoming.name.merged;
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {
-    if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era))
+    if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era) ||
+        HasSealedSince(slot->era, incoming.from, merged))
       return raft->RefuseWaitingState(context.step);
     if (slot->era.state().wanted() == merged) return;
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
