@@ -17,6 +17,15 @@ bool MayHoldSealed(const VersionVector& reported, WriterId writer) {
   });
 }
 
+// That peer's reports then say nothing of the log, for itself or for other members.
+bool IsSealedAtPeer(const EraCore& core, WriterId writer) {
+  return std::ranges::any_of(core.reports.peers(), [&](const PeerReport& peer) {
+    const VersionVector& have = peer.last.have;
+    return have.seal() > core.logs.have().seal() && have.Of(writer) == OriginSeq() &&
+           MayHoldSealed(have, writer);
+  });
+}
+
 MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& reported,
                       WallTime date) {
   MemberLag lag{.member = member, .reachable = true, .time = {}};
@@ -25,9 +34,9 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
     const std::optional<OriginSeq> held =
         member == core.self ? reported.Of(origin)
                             : core.lag.Held(member, {origin, reported.Of(origin)});
-    const OriginSeq upto = held.value_or(OriginSeq());
-    const bool may_be_sealed = upto == OriginSeq() && reported.seal() > core.logs.have().seal();
-    if (upto >= last || (may_be_sealed && MayHoldSealed(reported, origin))) continue;
+    // Peers relay nothing about the sealed part of a log that has continued.
+    const OriginSeq upto = held.value_or(known.SealedEndOf(origin).seq);
+    if (upto >= last || (upto == OriginSeq() && IsSealedAtPeer(core, origin))) continue;
     lag.entries += last.value() - upto.value();
     if (const std::optional<Stamp> oldest = core.lag.OldestMissing(member, origin, held))
       lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});
