@@ -487,6 +487,7 @@ void Eras::OnDurable(NodeId id, PersistSeq upto) {
       node.promised.erase(one.era);
       node.dropped.erase(one.era);
       node.skipped.erase(one.era);
+      std::erase_if(node.writing, [&](const auto& log) { return log.first == one.era; });
     } else {
       node.durable[one.era].Raise(one.origin, one.last);
     }
@@ -501,8 +502,7 @@ void Eras::OnCrash(NodeId id, PersistSeq surviving) {
   node.asked.clear();
   for (const auto& [era, writer] : node.writing) {
     Group& group = groups_.at(era);
-    // An absentee writes on until it learns of the end, and later drops its logs.
-    if (group.dropped || (group.ended && node.written[era].empty())) continue;
+    if (group.dropped) continue;
     GiveUp(group, writer, Next(node.durable[era].Of(writer)));
   }
   node.written = node.durable;

@@ -285,9 +285,11 @@ void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
   const GroupView* after = step.After(query.group);  // the query may have waited for its era
   const GroupView& view = after != nullptr ? *after : replica.last_view;
   if (!replica.last_view.eventual && !view.eventual) return requests.OnQuery(replica, query);
-  // A node that was declared lost or left out does not learn how the era ended.
-  if (!eras.IsLost(step.node.id) && !eras.IsAbsent(step.node.id, {query.group, view.era}))
-    dates.OnRead({query.group, view.era}, query.date_ms);
+  // A node that was declared lost, left out or restored does not know how the era ended.
+  const EraId era{query.group, view.era};
+  if (!eras.IsLost(step.node.id) && !eras.IsAbsent(step.node.id, era) &&
+      !eras.WasRestored(step.node.id, era))
+    dates.OnRead(era, query.date_ms);
   for (const QueryItem& item : query.items) eras.OnQuery(step.node.id, item.request, query.date_ms);
 }
 
