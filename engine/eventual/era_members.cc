@@ -84,8 +84,9 @@ bool AreClosedLogsFinal(const EraContext& context, const EraCore& core, const Wr
     });
   };
   return std::ranges::all_of(core.reports.peers(), [&](const PeerReport& peer) {
-    return peer.members_epoch == context.members_epoch && agrees(peer.have, own) &&
-           agrees(own, peer.have);
+    // A later seal hides logs that this node may lack.
+    return peer.members_epoch == context.members_epoch && peer.have.seal() <= own.seal() &&
+           agrees(peer.have, own) && agrees(own, peer.have);
   });
 }
 
