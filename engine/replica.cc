@@ -469,6 +469,7 @@ void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
   time_.FollowCalendar(catalogue(), context.step.now.mono);
   if (membership_.OnCatalogueChanged(catalogue(), context.step.now.mono))
     heartbeats_.WakeUp(context, groups_.Led());
+  modes_.eras().FollowOrigins(context);  // before waiting writes are routed again
   // During the replay, a missing group may be one that a later entry drops. Created again, it would have forgotten its
   // votes and entries. A new member also waits until its catalogue has an origin for its writes.
   if (!system_.replays() && catalogue().OriginOf(self(), identity_.incarnation) != OriginId()) {
