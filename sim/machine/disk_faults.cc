@@ -184,6 +184,7 @@ bool DiskFaults::HasRecovered(const Replica& replica) const {
 
 // As a bug or bad memory would: the store by itself stays consistent.
 void DiskFaults::Diverge(Loss loss) {
+  if (shared_.is_record_void()) return;  // nothing would tell whether a majority is left intact
   absl::StatusOr<MapStore> map = MapStore::Open(disk_.map, identity_);
   if (!map.ok()) return;
   const bool is_strong = loss == Loss::kStrongRow;

@@ -116,8 +116,8 @@ bool Phases::InCore(NodeId node) const {
 
 void Phases::EnterHealing() {
   injector_.Freeze();
-  const bool is_revived = shared_.MustServeAgain() && !shared_.has_repairable_damage &&
-                          shared_.damage.empty() && !shared_.has_restored_origins;
+  const bool is_revived =
+      shared_.MustServeAgain() && !shared_.has_repairable_damage && shared_.damage.empty();
   if (shared_.is_record_void() && !is_revived) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (machine->space() != Space::kEnough || machine->headroom_bytes())
