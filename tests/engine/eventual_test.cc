@@ -403,7 +403,7 @@ TEST_F(Eventual, WhoeverWaitsIsToldWhenTheNamespaceGoes) {
 struct LoneEra {
   template <class Act>
   EraOut Step(bool verified, const Act& act) {
-    std::vector<WriterId> writers;
+    std::vector<OriginId> writers;
     for (const NodeId member : members)
       writers.push_back(OriginId(static_cast<OriginId::rep>(member.value())));
     EraOut out;

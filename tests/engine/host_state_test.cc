@@ -40,9 +40,9 @@ TEST_F(HostState, AStateThatIsBeingReplacedWorksUntilItsSuccessorIsOpen) {
   EXPECT_EQ(states.Opening(kGroup), &second);
   EXPECT_EQ(states.UsableMachine(kGroup)->space(), kFirst);
   EXPECT_EQ(states.SpacesInUse(), (Spaces{kFirst, kSecond}));
-  EXPECT_FALSE(second.TryToGoLive(nullptr));
+  EXPECT_FALSE(second.TryToGoLive());
   Open(second);
-  EXPECT_TRUE(second.TryToGoLive(nullptr));
+  EXPECT_TRUE(second.TryToGoLive());
   EXPECT_EQ(second.stage(), Stage::kLive);
   EXPECT_EQ(states.Opening(kGroup), nullptr);
   EXPECT_EQ(states.UsableMachine(kGroup)->space(), kSecond);
@@ -53,13 +53,13 @@ TEST_F(HostState, ItGoesLiveOnceItHasMergedWhatAnyPredecessorHasShown) {
   State& second = states.AddOpening(kSecond);
   second.InheritFrom(*states.Machine(kGroup), 0);
   Open(second);
-  EXPECT_FALSE(second.TryToGoLive(nullptr));
+  EXPECT_FALSE(second.TryToGoLive());
   State& third = states.AddOpening(kThird);
   third.InheritFrom(*states.Machine(kGroup), 0);
   Open(third);
-  EXPECT_FALSE(third.TryToGoLive(nullptr));
+  EXPECT_FALSE(third.TryToGoLive());
   MergeOneEntry();
-  EXPECT_TRUE(third.TryToGoLive(nullptr));
+  EXPECT_TRUE(third.TryToGoLive());
 }
 
 TEST_F(HostState, AStateOfALaterEraHasNothingToMerge) {

@@ -87,8 +87,7 @@ struct Store : Bed {
   }
 
   LateWrites Page(std::uint32_t era, std::uint16_t origin, std::vector<OriginEntry> entries) const {
-    const LateEra* const known = late().Find(era);
-    const OriginPlace cursor = known == nullptr ? OriginPlace() : known->CursorOf(OriginId(origin));
+    const OriginPlace cursor = late().CursorOf(era, OriginId(origin));
     OriginPlace end = cursor;
     for (const OriginEntry& entry : entries)
       end = {Next(end.seq), entry.stamp, ChainOf(end.chain, Next(end.seq), entry)};
@@ -377,7 +376,7 @@ TEST(LateCursors, StopOnceAPageHasDisplacedMuch) {
   const std::string large(kDefaultKvLimits.max_displaced_bytes + 1, 'v');
   Switched store(PutOf("large", large));
   store.Run(store.Page(1, 3, {EntryOf(30, DeleteOf("large")), EntryOf(31, PutOf("k", "next"))}));
-  EXPECT_EQ(store.late().Find(1)->CursorOf(OriginId(3)).stamp, Stamp(30));
+  EXPECT_EQ(store.late().CursorOf(1, OriginId(3)).stamp, Stamp(30));
   EXPECT_EQ(store.Value(), "-");
 }
 

@@ -46,7 +46,7 @@ class DrainBed {
   // The state has decided a log with these timestamps.
   void Decided(const LateLogId& id, const DrainStamps& stamps) {
     Hold(id, stamps);
-    state.Find(id.era)->SetCursor(id.origin, logs_.at(id).last());
+    state.SetCursor(id.era, {id.origin, logs_.at(id).last()});
     logs_.erase(id);
   }
 
@@ -72,12 +72,11 @@ class DrainBed {
       return Commit();
     }
     const auto& writes = std::get<LateWrites>(entry);
-    LateEra& era = *state.Find(writes.era);
-    if (era.CursorOf(writes.origin, writes.branch) == writes.follows &&
+    if (state.CursorOf(writes.era, writes.origin, writes.branch) == writes.follows &&
         (state.IsOpen(writes.era) || writes.branch != NodeId())) {
       for (const OriginEntry& one : writes.entries) decided.push_back(one.stamp.value());
       state.lost += writes.lost;
-      era.SetCursor(writes.origin, writes.end, writes.branch);
+      state.SetCursor(writes.era, {writes.origin, writes.end}, writes.branch);
     }
     Commit();
   }
@@ -326,7 +325,7 @@ TEST(LateDrainStep, LeavesTheSharedCursorBeforeAGap) {
   bed.Boot();
   bed.ApplyAll();
   EXPECT_EQ(bed.decided, (DrainStamps{1, 49, 50}));
-  EXPECT_EQ(bed.state.Find(1)->CursorOf(OriginId(1)).seq, OriginSeq(1));
+  EXPECT_EQ(bed.state.CursorOf(1, OriginId(1)).seq, OriginSeq(1));
 }
 
 TEST(LateDrainStep, SubmitsAllOfAnOldDiskWhateverItsLengthAndClock) {

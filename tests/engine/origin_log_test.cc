@@ -114,11 +114,31 @@ TEST_F(OriginLogs, CheckpointsShowAnOlderBranchThatEndsInTheUncachedPart) {
   }
   log_.OnPersisted(PersistSeq(kWrites));
   log_.TrimCache(0, 0, log_.durable());
+  const auto shows_fork = [&](const OriginPlace& tip) {
+    const EraOptions options;
+    const NodeSet nodes;
+    const std::vector<OriginId> writers;
+    EraOut out;
+    EraContext context{.now = {},
+                       .date = {},
+                       .verified = true,
+                       .options = options,
+                       .members = nodes,
+                       .voters = nodes,
+                       .writers = writers,
+                       .members_epoch = 0,
+                       .write = {},
+                       .has_space = true,
+                       .out = out};
+    Forks forks;
+    forks.Compare(context, NodeId(2), {OriginId(2), tip}, log_);
+    return !forks.empty();
+  };
   std::vector<OriginEntry> older = three_;
   for (const OriginPlace& place : own) {
     older.push_back(E(30 + older.size()));
-    EXPECT_EQ(Forks::Compare(log_, After(older)), Forks::Relation::kForked) << older.size();
-    EXPECT_NE(Forks::Compare(log_, place), Forks::Relation::kForked) << older.size();
+    EXPECT_TRUE(shows_fork(After(older))) << older.size();
+    EXPECT_FALSE(shows_fork(place)) << older.size();
   }
 }
 

@@ -144,7 +144,7 @@ TEST_F(Repair, AnEntryOfAnOriginIsFetched) {
   CreateEventual();
   for (const char* key : {"a", "b", "c"}) Write(kB, key, kEventual);
   cluster_.Run(Seconds(1));
-  const OriginId origin = ReplicaOf(kB).era(kEventual)->logs().own();
+  const WriterId origin = ReplicaOf(kB).era(kEventual)->logs().own();
   cluster_.log(kA).Damage(kEventual, 1, origin);
   cluster_.log(kB).Damage(kEventual, 2, origin);
   cluster_.log(kC).Damage(kEventual, 3, origin);

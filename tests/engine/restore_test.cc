@@ -390,7 +390,7 @@ TEST(Restart, ASoleMemberMergesALogBeforeItAppliesItsSeal) {
   EXPECT_EQ(DecodeReply(reply->bytes())->rows.at(0).value, "v");
 }
 
-Options AtVersion(std::uint32_t version) {
+Options AtVersion(ClusterVersion version) {
   Options options = Cluster::TestOptions();
   options.max_cluster_version = version;
   return options;
@@ -399,7 +399,7 @@ Options AtVersion(std::uint32_t version) {
 TEST(Restore, BelowClusterVersion7ANodeThatHasForkedStops) {
   for (const auto version : {kClusterVersion3, kClusterVersion6}) {
     for (const int alone : {3, 8, 20}) {
-      SCOPED_TRACE(testing::Message() << version << " " << alone);
+      SCOPED_TRACE(testing::Message() << version.value() << " " << alone);
       RestoredCluster cluster(AtVersion(version));
       cluster.RestoreNodeC(8, alone);
       cluster.nodes.Heal();

@@ -21,7 +21,7 @@ from common import wait_until
 from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'old-disk.tar.xz'
+FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16040  # the fixture holds its members' addresses
 ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
 
@@ -39,6 +39,14 @@ class ClusterCase(unittest.TestCase):
     def run_on(self, node, *words):
         with self.cluster.client(node) as client:
             return client.retry(*words)
+
+    def unpack(self, fixture):
+        self.cluster.kill()
+        for node in self.cluster.ids:
+            shutil.rmtree(self.cluster.data(node))
+        with tarfile.open(FIXTURES / fixture) as archive:
+            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
+            archive.extractall(self.folder)
 
     def quorate(self, *words):
         places = ','.join(map(self.cluster.place, self.cluster.ids))
@@ -133,17 +141,21 @@ class OldDiskTest(ClusterCase):
         self.expect_all_writes()
 
     def test_the_stored_directories_resume_their_recovery(self):
-        self.cluster.kill()
-        for node in self.cluster.ids:
-            shutil.rmtree(self.cluster.data(node))
-        with tarfile.open(FIXTURE) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.folder)
+        self.unpack('old-disk.tar.xz')
         self.cluster.start(NODE, 2, 3)
         self.expect_a_pause()
         self.cluster.start(NODE, 1)
         self.expect_all_writes()
         self.assertEqual([self.cluster.events(node, 'node.old_disk') for node in self.cluster.ids], [[]] * 3)
+
+    def test_the_stored_logs_of_several_boots_open(self):
+        self.unpack('writers.tar.xz')
+        self.cluster.start(NODE, 1, 2, 3)
+        common_keys = ['sealed0', 'sealed1', 'sealed2', 'everywhere']
+        for name, keys in (('carts', [*common_keys, 'alone0', 'alone1']), ('ended', common_keys)):
+            for node in self.cluster.ids:
+                with self.cluster.client(node, name) as client:
+                    wait_until(lambda: client.rows() == dict.fromkeys(keys, 'first'), f'node {node} has all keys of {name}')
 
     def test_no_node_is_safe_to_stop_while_one_recovers(self):
         self.snapshot(3)

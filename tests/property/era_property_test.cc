@@ -38,8 +38,8 @@ using Log = std::vector<OriginEntry>;  // of one origin
 struct Node {
   NodeId id;
   OriginId origin;
-  std::map<OriginId, Log> disk;  // durable, with what was dropped
-  std::map<OriginId, OriginPlace> dropped;
+  std::map<WriterId, Log> disk;  // durable, with what was dropped
+  std::map<WriterId, OriginPlace> dropped;
   std::deque<Batch> unsynced;
   PersistSeq durable_write;
   PersistSeq last_write;
@@ -184,9 +184,8 @@ class Town {
     node.flushed_rows = node.rows;
     node.flushed = node.merged;
     node.flushed_collected = node.collected;
-    Step(node, [&](EraContext& context) {
-      node.era->trimmer().OnFlushed(context, node.era->core().logs, node.era->forks());
-    });
+    Step(node,
+         [&](EraContext& context) { node.era->trimmer().OnFlushed(context, node.era->core()); });
   }
   void Pass(Duration span) {
     now_ = now_ + span;
@@ -280,7 +279,7 @@ class Town {
     for (std::size_t n = 0; n < size(); ++n) {
       if (n != outside_ || size() == 1) inside.push_back(&nodes_[n]);
     }
-    std::map<OriginId, Log> all;
+    std::map<WriterId, Log> all;
     for (const Node* node : inside) {
       for (const auto& [origin, log] : node->disk) {
         if (log.size() > all[origin].size()) all[origin] = log;
@@ -323,7 +322,7 @@ class Town {
 
  private:
   static std::string NameOf(const Node& node) { return absl::StrCat("n", node.id.value()); }
-  static std::string Describe(const std::map<OriginId, Log>& logs) {
+  static std::string Describe(const std::map<WriterId, Log>& logs) {
     std::string text;
     for (const auto& [origin, log] : logs) {
       absl::StrAppend(&text, " [origin ", origin.value(), ": ", log.size(), " entries, digest ",
@@ -667,7 +666,7 @@ class Town {
   };
   std::vector<Acknowledged> acknowledged_;
   std::size_t outside_ = 0;
-  std::map<std::pair<OriginId, std::uint64_t>, OriginEntry> bound_;
+  std::map<std::pair<WriterId, std::uint64_t>, OriginEntry> bound_;
 };
 
 enum class Act {

@@ -95,7 +95,7 @@ class Script {
   }
 
   const std::vector<Entry>& log() const { return log_; }
-  const Log& LogOf(std::uint32_t era, OriginId origin) { return origins_[{era, origin}]; }
+  const Log& LogOf(std::uint32_t era, WriterId origin) { return origins_[{era, origin}]; }
   const ApplyResult* ResultAt(Index index) const {
     const auto found = results_.find(index);
     return found == results_.end() ? nullptr : &found->second;
@@ -234,14 +234,14 @@ class Script {
   FakeMap map_;
   StateMachine machine_;  // has always applied and merged all there is
   std::vector<Entry> log_;
-  std::map<std::pair<std::uint32_t, OriginId>, Log> origins_;
+  std::map<std::pair<std::uint32_t, WriterId>, Log> origins_;
   std::map<std::uint32_t, std::pair<Index, VersionVector>>
       ends_;  // of eventual eras: where, and with what
   std::map<Index, ApplyResult> results_;
   std::vector<std::string> commands_;
   std::vector<std::uint64_t> sessions_;
   std::map<SessionId, std::uint64_t> last_seq_;
-  std::map<OriginId, std::uint64_t> last_ms_;
+  std::map<WriterId, std::uint64_t> last_ms_;
   std::uint64_t openings_ = 0;
   std::uint64_t now_ms_ = 10;
   std::uint64_t horizon_ms_ = 0;

@@ -82,7 +82,7 @@ TEST_F(Edges, OnlyAStateThatAFaultHasHitIsDiscarded) {
   EXPECT_EQ(Found(), "REPAIR-4");
 }
 TEST_F(Edges, AForkIsRepairedInTime) {
-  edges_.OnDue(Check::kOneBranch, "the members have different branches", 11, 10);
+  edges_.OnDue(Check::kLogsConverge, "a log is not sealed", 11, 10);
   EXPECT_EQ(Found(), "FORK-3");
 }
 TEST_F(Edges, DamageIsRepairedInTime) {

@@ -61,7 +61,9 @@ class LateWriteChecks : public ::testing::Test {
   }
   Outcome ByFallback(NodeId node, std::uint64_t applied) {
     Outcome outcome{OutcomeKind::kDone, Refusal::kNone, Index(applied), {}};
-    outcome.token = Payload(Encode(Token{0, WithSeq({}, {OriginOfNode(node), last[node].seq})}));
+    Token token;
+    token.seen.Raise(OriginOfNode(node), last[node].seq);
+    outcome.token = Payload(Encode(token));
     outcome.by_fallback = true;
     return outcome;
   }

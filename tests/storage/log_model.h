@@ -208,7 +208,7 @@ class LogModel {
   }
 
   void MakeOrigin(GroupId id, const Group& group, std::vector<LogRecord>& records) {
-    const WriterId origin(static_cast<WriterId::rep>(1 + Draw(3) * 200));
+    const OriginId origin(static_cast<OriginId::rep>(1 + Draw(3) * 200));
     const auto known = group.origins.find(origin);
     const OriginPlace last = known == group.origins.end() ? OriginPlace{} : known->second;
     // Mostly all of it goes, and the log goes on from there.
