@@ -20,6 +20,13 @@ OriginPlace AppliedCursor(const Raft& raft, const LateLogId& id, NodeId branch) 
   return raft.late().CursorOf(id.era, id.origin, branch);
 }
 
+// Below cluster version 7, a node's own log is short only on an old copy of its disk, where it may have forked.
+bool MayBeShortCopy(const ReplicaContext& context, const LateLogId& id) {
+  const auto origin = context.catalogue.origins().find(id.origin.origin);
+  return id.origin.boot != BootId() || origin == context.catalogue.origins().end() ||
+         origin->second.node != context.self();
+}
+
 const LateEra* OldestDebt(const Raft& raft) {
   for (const LateEra& era : raft.late().eras) {
     if (Contains(era.debtors, raft.self())) return &era;
@@ -106,7 +113,8 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
   context.late.SetChecked(id, true);
   // A copy may simply be short. Timestamps ascend within a log, so one that is short and later has forked.
   const OriginPlace shared = AppliedCursor(raft, id, NodeId());
-  if (last == shared || (last.seq < shared.seq && last.stamp < shared.stamp) ||
+  if (last == shared ||
+      (last.seq < shared.seq && last.stamp < shared.stamp && MayBeShortCopy(context, id)) ||
       (!is_fallback && !raft.late().Remembers(id.era)))
     context.late.SetDecided(id, last);
   if (late.pending() == 0) {
