@@ -15,7 +15,8 @@ ApplyGate::Verdict ApplyGate::Check(const LogSet& logs, const LocalState& state)
 bool ApplyGate::IsOutOfReach(const LogSet& logs, const EraHave& report) const {
   if (!waiting_ || report.applied < waiting_->index) return false;
   return std::ranges::any_of(waiting_->needs.origins(), [&](const OriginAt& at) {
-    return !logs.have().Holds(at) && !report.have.Holds(at);
+    const bool is_kept = report.have.Holds(at) && report.have.SealedEndOf(at.origin).seq < at.seq;
+    return !logs.have().Holds(at) && !is_kept;
   });
 }
 

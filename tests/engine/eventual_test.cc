@@ -58,6 +58,8 @@ class Eventual : public testing::Test {
     return reply.rows.at(0).value;
   }
 
+  WriterId WriterOf(NodeId node) { return cluster.host(node)->replica().writer(); }
+
   // The digest of a state without any row is 0.
   bool HoldsNothing(NodeId node) {
     return cluster.host(node)->machine(carts)->digest() == Digest{};
@@ -150,7 +152,7 @@ TEST_F(Eventual, ATokenWaitsForWhatItsClientHasSeen) {
   EXPECT_EQ(reply.rows.at(0).value, "v");
   Token seen;
   ASSERT_TRUE(Decode(Done(asked).token.bytes(), seen));
-  EXPECT_EQ(seen.seen.Of(OriginId(1)), OriginSeq(1));
+  EXPECT_EQ(seen.seen.Of(WriterOf(kA)), OriginSeq(1));
 }
 
 TEST_F(Eventual, TheTokenOfAWriteHoldsWhatItsClientHadSeen) {
@@ -159,8 +161,8 @@ TEST_F(Eventual, TheTokenOfAWriteHoldsWhatItsClientHadSeen) {
   write.token = first.token;
   Token seen;
   ASSERT_TRUE(Decode(Do(kB, write).token.bytes(), seen));
-  EXPECT_EQ(seen.seen.Of(OriginId(1)), OriginSeq(1));
-  EXPECT_EQ(seen.seen.Of(OriginId(2)), OriginSeq(1));
+  EXPECT_EQ(seen.seen.Of(WriterOf(kA)), OriginSeq(1));
+  EXPECT_EQ(seen.seen.Of(WriterOf(kB)), OriginSeq(1));
 }
 
 TEST_F(Eventual, ARangeOverWhatWasDeletedEndsWhereItGotTo) {
@@ -186,9 +188,9 @@ TEST_F(Eventual, ARangeOverWhatWasDeletedEndsWhereItGotTo) {
 
 TEST_F(Eventual, ATokenThatIsNotReachedInTimeIsTold) {
   ClientRequest read = Read("k");
-  read.token = Payload(Encode(Token{0, [] {
+  read.token = Payload(Encode(Token{0, [this] {
                                       VersionVector vector;
-                                      vector.Raise(OriginId(3), OriginSeq(7));
+                                      vector.Raise(WriterOf(kC), OriginSeq(7));
                                       return vector;
                                     }()}));
   const RequestId asked = cluster.Ask(kA, read);
@@ -277,7 +279,7 @@ class EventualShortLogs : public Eventual {
   }
   static std::string Key(int i) { return "k" + std::to_string(i); }
   const Era& EraAt(NodeId at) { return *cluster.host(at)->replica().era(carts); }
-  const OriginLog& LogOf(OriginId origin, NodeId at) { return EraAt(at).logs().at(origin); }
+  const OriginLog& LogOf(WriterId origin, NodeId at) { return EraAt(at).logs().at(origin); }
   // Node C is away, and writes, while the others write so much that they do not keep it all.
   void MissMuch() {
     Do(kC, Write(Put{"early", "v"}));
@@ -288,9 +290,9 @@ class EventualShortLogs : public Eventual {
       cluster.Run(Seconds(1));
     }
     cluster.Run(Seconds(10));
-    ASSERT_GT(LogOf(OriginId(1), kA).dropped().seq, OriginSeq(5));
-    ASSERT_GT(LogOf(OriginId(1), kB).dropped().seq, OriginSeq(5));
-    ASSERT_LT(LogOf(OriginId(1), kB).dropped().seq, OriginSeq(16));
+    ASSERT_GT(LogOf(WriterOf(kA), kA).dropped().seq, OriginSeq(5));
+    ASSERT_GT(LogOf(WriterOf(kA), kB).dropped().seq, OriginSeq(5));
+    ASSERT_LT(LogOf(WriterOf(kA), kB).dropped().seq, OriginSeq(16));
     Do(kC, Write(Put{"own", "meanwhile"}));
   }
   void ExpectAllEverywhere() {
@@ -320,8 +322,8 @@ TEST_F(EventualShortLogs, WhoIsAwayForLongFillsNoLogsAndIsSentAStateWhenItIsBack
 TEST_F(EventualShortLogs, WhoWaitsForAStateWaitsForItAfterARestart) {
   MissMuch();
   cluster.Heal();
-  while (EraAt(kC).logs().have().Of(OriginId(1)) == OriginSeq()) cluster.Run(Milliseconds(1));
-  EXPECT_EQ(EraAt(kC).logs().durable().Of(OriginId(1)), OriginSeq());
+  while (EraAt(kC).logs().have().Of(WriterOf(kA)) == OriginSeq()) cluster.Run(Milliseconds(1));
+  EXPECT_EQ(EraAt(kC).logs().durable().Of(WriterOf(kA)), OriginSeq());
   EXPECT_EQ(ValueAt(kC, "own"), "meanwhile");  // it goes on with what it has
   cluster.Run(Milliseconds(1));
   cluster.Restart(kC);
@@ -348,11 +350,11 @@ TEST_F(EventualShortLogs, WhoIsAwayShortlyIsCaughtUpByEntries) {
   cluster.Isolate(kC);
   for (int i = 0; i < 4; ++i) Do(kA, Write(Put{Key(i), "v"}));
   cluster.Run(Seconds(20));
-  EXPECT_EQ(LogOf(OriginId(1), kA).dropped().seq, OriginSeq());
+  EXPECT_EQ(LogOf(WriterOf(kA), kA).dropped().seq, OriginSeq());
   cluster.Heal();
   cluster.Run(Seconds(1));
   EXPECT_EQ(ValueAt(kC, Key(3)), "v");
-  EXPECT_EQ(LogOf(OriginId(1), kC).dropped().seq, OriginSeq());
+  EXPECT_EQ(LogOf(WriterOf(kA), kC).dropped().seq, OriginSeq());
 }
 
 TEST_F(Eventual, AnOlderWriteOfWhoWasAwayBringsNothingBack) {
@@ -421,6 +423,15 @@ struct LoneEra {
     act(context);
     era.Finish(context);
     return out;
+  }
+  // As a node does that finds a tombstone at boot, and then meets node B.
+  void StartWithTombstone() {
+    era.Recover({}, true);
+    Step(false, [&](EraContext& context) {
+      era.Start(context);
+      era.OnLinkUp(context, kB);
+      era.OnMessage(context, kB, EraHave{.have = {}});
+    });
   }
   EraOut Look(bool verified) {
     now = now + options.collect_every;
@@ -501,7 +512,7 @@ TEST(EraAlone, PromisesOnlyByADateThatAMajorityAgreesOn) {
                               .last = {OriginSeq(1), Stamp(7), {}},
                               .merged = OriginSeq(1)};
   LoneEra lone{.era = Era(kA, OriginId(1), 0, {other}, Stamp()), .members = {kA, kB}};
-  lone.Step(false, [&](EraContext& context) { lone.era.Start(context); });
+  lone.StartWithTombstone();
   EXPECT_EQ(lone.Look(false).appends.size(), 0u);
   EXPECT_EQ(lone.Look(true).appends.size(), 1u);
 }
@@ -512,7 +523,7 @@ TEST(EraAlone, PromisesNothingDuringAReplay) {
                               .last = {OriginSeq(1), Stamp(7), {}},
                               .merged = OriginSeq(1)};
   LoneEra lone{.era = Era(kA, OriginId(1), 0, {other}, Stamp()), .members = {kA, kB}};
-  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  lone.StartWithTombstone();
   lone.now = lone.now + lone.options.collect_every;
   const EraOut out = lone.Step(true, [&](EraContext& context) {
     context.only_wanted = true;

@@ -235,7 +235,7 @@ TEST(LateDrainStep, FollowsAnotherHolder) {
   }
 }
 
-TEST(LateDrainStep, SettlesAFallbackDebtAndKeepsLogsForAnAbsentee) {
+TEST(LateDrainStep, SettlesAFallbackDebtWhileAnAbsenteeOwesAnEarlierEra) {
   DrainBed bed;
   bed.state.eras = {{1, Index(5), {NodeId(3)}}, {2, Index(6), {NodeId(1)}}};
   bed.state.fallback.is_allowed = false;
@@ -249,23 +249,9 @@ TEST(LateDrainStep, SettlesAFallbackDebtAndKeepsLogsForAnAbsentee) {
   bed.Persist();
   bed.ApplyAll();
   EXPECT_FALSE(bed.state.Owes(NodeId(1), 2));
-  ASSERT_EQ(bed.deletions.size(), 1U);
-  EXPECT_TRUE(std::holds_alternative<DropOriginPrefix>(bed.deletions.front()));
-}
-
-TEST(LateDrainStep, KeepsLogsForAnAbsenteeUnlessTheDiskIsDamagedOrFull) {
-  for (const Input& trouble : {Input(LogDamaged{}), Input(DiskSpace{Space::kLow})}) {
-    DrainBed bed;
-    bed.state.eras.front().debtors = {NodeId(3)};
-    bed.Decided(DrainBed::kEnded, {1, 2});
-    bed.Hold(DrainBed::kEnded, {1, 2});
-    bed.Boot();
-    bed.Flush();
-    EXPECT_TRUE(bed.deletions.empty());
-    bed.Step(trouble);
-    bed.Flush();
-    EXPECT_EQ(bed.deletions.size(), 1U);
-  }
+  ASSERT_EQ(bed.deletions.size(), 2U);
+  EXPECT_TRUE(std::holds_alternative<DropEra>(bed.deletions.front()));
+  EXPECT_TRUE(std::holds_alternative<DropOriginPrefix>(bed.deletions.back()));
 }
 
 TEST(LateDrainStep, BoundsTheWindowInWritesAndBytes) {

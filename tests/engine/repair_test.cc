@@ -180,13 +180,13 @@ class UncachedRepair : public Repair {
   }
   void DamageAndHeal(std::uint64_t first, std::uint64_t last) {
     for (std::uint64_t entry = first; entry <= last; ++entry)
-      cluster_.log(kC).Damage(kEventual, entry, OriginId(3));
+      cluster_.log(kC).Damage(kEventual, entry, ReplicaOf(kC).writer());
     cluster_.Feed(kC, LogDamaged{});
     cluster_.Heal();
     cluster_.Run(Seconds(20));
   }
   std::uint64_t LastEntry() {
-    return ReplicaOf(kC).era(kEventual)->logs().have().Of(OriginId(3)).value();
+    return ReplicaOf(kC).era(kEventual)->logs().have().Of(ReplicaOf(kC).writer()).value();
   }
 };
 
@@ -215,7 +215,7 @@ TEST_F(UncachedRepair, EntriesSpreadPastOneThatIsDamagedInEveryLog) {
   for (const NodeId node : {kA, kB}) cluster_.Crash(node);
   for (const char* key : {"k", "alone"}) Write(kC, key, kEventual);
   for (const NodeId node : {kA, kB}) {
-    cluster_.log(node).Damage(kEventual, damaged, OriginId(3));
+    cluster_.log(node).Damage(kEventual, damaged, ReplicaOf(kC).writer());
     cluster_.Boot(node);
   }
   DamageAndHeal(damaged, damaged);
@@ -239,7 +239,7 @@ TEST_F(UncachedRepair, ARestoredNodeWithADamagedEntryReceivesASnapshot) {
   cluster_.Run(Seconds(1));
   cluster_.RestoreDisk(kA, old_disk);
   Write(kC, "last", kEventual);
-  cluster_.log(kA).Damage(kEventual, 1, OriginId(3));
+  cluster_.log(kA).Damage(kEventual, 1, ReplicaOf(kC).writer());
   cluster_.Boot(kA);
   cluster_.Run(Seconds(10));
   for (const char* key : {"first", "last"}) EXPECT_TRUE(Has(kA, key, kEventual));

@@ -189,7 +189,8 @@ TEST_F(Rebuild, AReplayFetchesTheOriginEntriesThatOnlyAPeerHasKept) {
     cluster_->Restart(node);
   }
   cluster_->Run(Seconds(2));
-  for (const NodeId node : {kA, kB, kC, kA}) Write("m", "of " + std::to_string(node.value()), node);
+  // A write at node A would seal the log of its first boot, and every node would delete that.
+  for (const NodeId node : {kB, kC, kB}) Write("m", "of " + std::to_string(node.value()), node);
   cluster_->Run(Seconds(2));
   for (const NodeId node : kNodes) {
     ASSERT_EQ(HasCompacted(node), node != kC);

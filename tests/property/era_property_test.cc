@@ -325,8 +325,8 @@ class Town {
   static std::string Describe(const std::map<WriterId, Log>& logs) {
     std::string text;
     for (const auto& [origin, log] : logs) {
-      absl::StrAppend(&text, " [origin ", origin.value(), ": ", log.size(), " entries, digest ",
-                      PlaceOf(log, OriginSeq(log.size())).chain.value, "]");
+      absl::StrAppend(&text, " [origin ", origin.origin.value(), ": ", log.size(),
+                      " entries, digest ", PlaceOf(log, OriginSeq(log.size())).chain.value, "]");
     }
     return text;
   }
