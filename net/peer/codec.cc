@@ -240,21 +240,25 @@ QUORATE_WIRE_FIELDS(ForwardedOutcome, m.id, m.verdict, m.index, m.result)
 QUORATE_WIRE_FIELDS(OriginPlace, m.seq, m.stamp, m.chain)
 QUORATE_WIRE_FIELDS(OriginEntry, m.stamp, m.payload)
 
-constexpr std::uint32_t kHeldHasBoot = 1U << 31;  // added to the era
+constexpr std::uint32_t kHeldHasBoot = 0xffff'ffff;  // in place of the era, which then follows
 void Put(WireEncoder& out, const RemovalNotice::Held& held) {
   Put(out, held.group);
-  out.U32(held.era | (held.boot == BootId() ? 0 : kHeldHasBoot));
+  if (held.boot != BootId() || held.era == kHeldHasBoot) {
+    out.U32(kHeldHasBoot);
+    Put(out, held.boot);
+  }
+  out.U32(held.era);
   Put(out, held.writes);
-  if (held.boot != BootId()) Put(out, held.boot);
 }
 void Get(Decoder& in, RemovalNotice::Held& held) {
   Get(in, held.group);
-  const std::uint32_t era = in.U32();
-  held.era = era & ~kHeldHasBoot;
+  held.era = in.U32();
+  if (held.era == kHeldHasBoot) {
+    Get(in, held.boot);
+    held.era = in.U32();
+    if (held.boot == BootId() && held.era != kHeldHasBoot) in.Fail();
+  }
   Get(in, held.writes);
-  if (era == held.era) return;
-  Get(in, held.boot);
-  if (held.boot == BootId()) in.Fail();
 }
 
 template <class List>
