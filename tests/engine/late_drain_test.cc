@@ -347,7 +347,9 @@ TEST(LateDrainStep, SubmitsWhatAnOldDiskHasWrittenInAClosedEventualEra) {
     if (!bed.proposed.empty()) bed.ApplyNext();
     bed.Boot();
     bed.ApplyAll();
-    EXPECT_EQ(bed.decided, submitted);
+    DrainStamps expected = submitted;
+    expected.push_back(40);  // its origin may have forgotten it
+    EXPECT_EQ(bed.decided, expected);
     bed.Flush();
     EXPECT_EQ(bed.deletions.size(), 1U);
   }

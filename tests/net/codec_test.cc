@@ -248,10 +248,10 @@ void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int las
 
 TEST(Codec, UnknownEnumValuesAreRefused) {
   const GroupId g(1);
-  ExpectEnumAt({g, VoteRequest{Term(1), VoteKind::kVote, Term(1), Campaign(1), {}}}, 3, 1, 3);
+  ExpectEnumAt({g, VoteRequest{Term(1), VoteKind::kVote, Term(1), Campaign(1), {}}}, 3, 1, 4);
   const VoteReply reply{Term(1), VoteKind::kVote, Term(1), Campaign(1)};
-  ExpectEnumAt({g, reply}, 3, 1, 3, {129, 130, 131});  // 128 is added by a recovering sender
-  ExpectEnumAt({g, reply}, 6, 0, 1);                   // granted
+  ExpectEnumAt({g, reply}, 3, 1, 4, {129, 130, 131, 132});  // 128 is added by a recovering sender
+  ExpectEnumAt({g, reply}, 6, 0, 1);                        // granted
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4,
                {129, 130, 131, 132});
