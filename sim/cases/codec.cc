@@ -280,9 +280,11 @@ class Reader {
     } else if constexpr (std::same_as<T, VersionVector>) {
       x = DecodeVector(in_);
       const Index table(x.seal() == Index() ? 0 : in_.Varint());
-      if (table != Index())
-        x.Resolve(VersionVector(
-            std::make_shared<const SealedLogs>(SealedLogs{table, LogEnds::Decode(in_)})));
+      if (table == Index()) return;
+      const std::size_t listed = x.origins().size();
+      x.Resolve(VersionVector(
+          std::make_shared<const SealedLogs>(SealedLogs{table, LogEnds::Decode(in_)})));
+      if (table > x.seal() || x.origins().size() != listed) in_.Fail();
     } else if constexpr (std::same_as<T, WriterId>) {
       x = DecodeWriter(in_);
     } else if constexpr (std::same_as<T, CursorTable>) {

@@ -170,13 +170,34 @@ std::string Wire::TellFrame(std::uint32_t slot) {
   return TellFlight(frames_.at(slot).body, frames_.at(slot).sent_ns);
 }
 
+namespace {
+
+// In memory, such a vector shares its sender's table of sealed logs. The receiver must not see that.
+bool HasSealedVector(const PeerMessage& one) {
+  if (const auto* const chunk = std::get_if<SnapshotChunk>(&one.message))
+    return chunk->name.merged.sealed() || chunk->mode.cut.sealed();
+  if (const auto* const reply = std::get_if<SnapshotReply>(&one.message))
+    return reply->name.merged.sealed() != nullptr;
+  const auto* const gossip = std::get_if<EraGossip>(&one.message);
+  if (gossip == nullptr) return false;
+  if (const auto* const pull = std::get_if<EraPull>(&gossip->message))
+    return pull->have.sealed() != nullptr;
+  const auto* const report = std::get_if<EraHave>(&gossip->message);
+  return report != nullptr &&
+         (report->have.sealed() || (report->refresh_floor && report->refresh_floor->sealed()));
+}
+
+}  // namespace
+
 std::optional<Frame> Wire::TakeFrame(std::uint32_t slot) {
   std::optional<Flight<Frame>> flight = Take(frames_, slot);
   if (!flight || !ApplyFilters(*flight)) return std::nullopt;
   const std::int64_t share = shared_.config.checks.codec_parts;
   // Where nothing is left to chance, all or none.
   const bool sampled = share > 0 && (shared_.config.script || codec_[flight->to].Chance(share));
-  if (!sampled && !flight->spoil) return std::move(flight->body);
+  const auto* const batch = std::get_if<BatchFrame>(&flight->body);
+  const bool has_table = batch != nullptr && std::ranges::any_of(batch->messages, HasSealedVector);
+  if (!sampled && !flight->spoil && !has_table) return std::move(flight->body);
   return ThroughCodec(std::move(*flight));
 }
 
