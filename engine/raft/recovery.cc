@@ -71,7 +71,8 @@ void Raft::OnCommittedEntriesLost(StepContext& context) {
 
 // Otherwise the leader would wait for this node's state, and this node for the leader's.
 void Raft::KeepOwnBranch(StepContext& context) {
-  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() || !Promotable())
+  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() || !Promotable() ||
+      (incoming_ && incoming_->phase > InstallPhase::kWaiting))
     return;
   has_lost_branch_ = needs_state_ = false;
   BecomeCandidate(context, VoteKind::kSurvivorVote);

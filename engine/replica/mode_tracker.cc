@@ -253,13 +253,27 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
          });
 }
 
+// Whether this node's state is complete, and has entries that its log has compacted and the leader lacks.
+bool HasStateThatLeaderNeeds(const Raft& raft, const Era& era) {
+  const PeerReport* const leader = era.reports().Find(raft.leader());
+  if (leader == nullptr || !leader->has_reported || era.logs().HasGap() ||
+      era.state().has_diverged())
+    return false;
+  return std::ranges::any_of(era.logs().all(), [&](const auto& one) {
+    return leader->have.Of(one.first) < one.second.dropped().seq;
+  });
+}
+
 }  // namespace
 
 // A snapshot of an eventual era covers entries that peers may later fetch from this node. So the node joins the era, and
 // the snapshot waits until the origin logs hold those entries.
 void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   Raft* raft = context.groups.Find(group);
-  if (raft == nullptr || !raft->incoming()) return;
+  if (raft == nullptr) return;
+  const EraSlot* const own = raft->needs_state() ? eras_.Current(context.groups, group) : nullptr;
+  if (own != nullptr && HasStateThatLeaderNeeds(*raft, own->era)) raft->KeepOwnBranch(context.step);
+  if (!raft->incoming()) return;
   const Incoming& incoming = *raft->incoming();
   if (incoming.mode.mode != Mode::kEventual || incoming.phase > InstallPhase::kWaiting) return;
   const EraKey key(group, incoming.mode.era);
@@ -280,12 +294,7 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
   }
   if (incoming.phase != InstallPhase::kWaiting) return;
-  if (fit == SnapshotFit::kTooOld) {
-    raft->RefuseWaitingState(context.step);
-    if (!slot->era.logs().HasGap() && !slot->era.state().has_diverged())
-      raft->KeepOwnBranch(context.step);
-    return;
-  }
+  if (fit == SnapshotFit::kTooOld) return raft->RefuseWaitingState(context.step);
   // A write that finds the snapshot's rows must be later than all of them, but the sealed logs never arrive.
   if (merged.sealed()) slot->era.core().clock.Witness(merged.sealed()->ends.latest());
   if (raft->TakeWaitingState()) context.groups.RequestFlush();
