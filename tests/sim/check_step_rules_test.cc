@@ -137,9 +137,8 @@ TEST(StepRules, NoLogMayFork) {
   Checked c(InMode(Mode::kEventual));
   c.Step(c.EntryFromPeer());
   const OriginPlace other{OriginSeq(1), Stamp(2), {}};
-  c.Step(c.FromPeer(EraGossip{0, EraHave{.have = {}, .tips = {{kPeersOrigin, other}}}}));
-  ASSERT_TRUE(c.verdicts.found());
-  EXPECT_EQ(c.verdicts.first()->id, "FORK-1");
+  const Input tip = c.FromPeer(EraGossip{0, EraHave{.have = {}, .tips = {{kPeersOrigin, other}}}});
+  EXPECT_EQ(c.Pretend(tip, c.node.Step(tip)), "FORK-1");
 }
 
 TEST(StepRules, ARepairReplyMustBeTrue) {

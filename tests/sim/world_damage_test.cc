@@ -100,6 +100,7 @@ TEST(Restores, ConvergeWithAllChecksOn) {
     EXPECT_EQ(result.verdict, Verdict::kPass) << ViolationOf(result);
     EXPECT_EQ(result.injected["promise.broken"], 0U);
     EXPECT_GT(result.checked["LIVE-3"], 0U);
+    EXPECT_GT(result.checked["STEP-7"], 0U);
     deletions_checked += result.checked["FORK-2"];
   }
   EXPECT_GT(deletions_checked, 0U);
