@@ -36,7 +36,7 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
                             : core.lag.Held(member, {origin, reported.Of(origin)});
     // Peers relay nothing about the sealed part of a log that has continued.
     const OriginSeq upto = held.value_or(known.SealedEndOf(origin).seq);
-    if (upto >= last || (upto == OriginSeq() && IsSealedAtPeer(core, origin))) continue;
+    if (upto >= last || IsSealedAtPeer(core, origin)) continue;
     lag.entries += last.value() - upto.value();
     if (const std::optional<Stamp> oldest = core.lag.OldestMissing(member, origin, held))
       lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});
