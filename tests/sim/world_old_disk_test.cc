@@ -75,12 +75,12 @@ TEST(OldDisks, ARecoveryOrARevivalThatIsLateFails) {
             "OLD-7");
 }
 
-TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraExcusesOnlyItsNamespace) {
+TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraIsJudgedInFull) {
   RunResult result = RunWith(R"({"at":"1500ms","do":"switch_mode","to":"eventual"},
     {"at":"2s","do":"switch_mode","to":"strong"},)" +
                              Restore(3));
-  EXPECT_EQ(Summary(result), "old-origins");
-  EXPECT_GT(result.checked["LIVE-3"], 0U) << "the rest of the cluster has to heal";
+  EXPECT_EQ(Summary(result), "pass");
+  EXPECT_GT(result.checked["LIVE-3"], 0U);
 }
 
 TEST(OldDisks, ARecoveryThatNeedsAWipedVoterExcusesTheRun) {
