@@ -16,7 +16,7 @@ import unittest
 import urllib.request
 
 import common
-from admin_api import alarms, metrics, move_leader
+from admin_api import alarms, move_leader
 from common import wait_until
 from local_cluster import Cluster
 
@@ -300,7 +300,8 @@ class EventualTest(ClusterCase):
         """It then wins the election after the partition, and contradicts what the others have committed."""
         self.compact_without_node_2(forgotten_leaders=(3, 2, 3, 2))
         self.partition(3)
-        wait_until(lambda: metrics(self.cluster, 2)['namespace_is_leader{namespace="carts"}'] == 1, 'node 2 leads')
+        wait_until(lambda: any(event['alarm'] == 'writes_may_be_missing' and event['namespace'] == 'carts'
+                               for event in self.cluster.events(1, 'alarm.raised')), 'node 2 has contradicted node 1')
         self.partition()
         self.expect_convergence()
 
