@@ -25,7 +25,7 @@ BlackBoxResult CheckBlackBox(const History& history, const CommittedEffects& eff
                              const BlackBoxOptions& options, Verdicts& verdicts) {
   const auto is_judged = [&](const Operation& op) {
     return (!options.groups || std::ranges::count(*options.groups, op.group) > 0) &&
-           !verdicts.exemptions().Suspends(Check::kSearch, op.group);
+           !verdicts.exemptions().Suspends(Check::kSearch);
   };
   if (!std::ranges::all_of(history.operations, is_judged))
     return CheckBlackBox(OfGroups(history, is_judged), effects, options, verdicts);

@@ -52,7 +52,6 @@ void ConflictCheck::OnWrite(NodeId node, const MapSpace& space,
 }
 
 void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& change) {
-  const Concerning about(verdicts_, group);
   const std::string stored = change.value.value_or("");
   Version lost;
   std::string_view name;
@@ -79,7 +78,6 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
 
 void ConflictCheck::OnStateReplaced(NodeId node, const MapSpace& space,
                                     const std::map<std::string_view, std::string_view>& stored) {
-  const Concerning about(verdicts_, space.group);
   Process& process = processes_[node];
   const GroupId group = space.group;
   if (auto rebuilt = process.rebuilt.extract(space))
@@ -123,7 +121,6 @@ void ConflictCheck::OnEnd() {
 // a write together with its origin's next one, which has seen it.
 void ConflictCheck::CheckLosers(EraId era, const std::string& key,
                                 const std::vector<Eras::Write>& writes) {
-  const Concerning about(verdicts_, era.group);
   const VersionVector& merged = merged_.at(era);
   std::set<Version> excused;
   std::map<std::uint16_t, Version> last_of_origin;

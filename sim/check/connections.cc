@@ -116,7 +116,6 @@ void ConnectionCheck::OnStalled(std::uint32_t client) {
 
 void ConnectionCheck::OnResult(Connection& connection, const service::Result& result,
                                MonoTime now) {
-  const Concerning about(verdicts_, connection.pending.front().group);
   SubmittedRequest submitted = std::move(connection.pending.front());
   connection.pending.pop_front();
   if (const std::optional<service::WriteId>& id = submitted.id) {

@@ -61,7 +61,6 @@ void Eras::OnLeft(NodeId id, GroupId number, const EraGossip& gossip) {
 }
 
 void Eras::OnMode(NodeId node, GroupId number, const ModeState& mode, const Configuration& now) {
-  const Concerning about(verdicts_, number);
   const auto group = groups_.find({number, mode.era});
   if (group == groups_.end() || group->second.dropped) return;
   const std::vector<Configuration>& known = group->second.members;
@@ -283,7 +282,6 @@ bool Eras::IsOnDiskOf(NodeId id, EraId era, OriginAt dot) const {
 // ---- removals ----------------------------------------------------------------------------------------------
 
 void Eras::CheckHandover(EraId era) {
-  const Concerning about(verdicts_, era.group);
   const Group& group = groups_.at(era);
   if (group.dropped) return;
   // What a lost or wiped disk held may vanish with it.
@@ -350,7 +348,6 @@ void Eras::OnEnd() {
   const std::size_t wiped = Wiped();
   for (const auto& [number, group] : groups_) {
     if (group.dropped || group.ended) continue;
-    const Concerning about(verdicts_, number.group);
     if (group.members.size() > 1) CheckHandover(number);
     for (const Acked& acked : group.acked) {
       if (acked.copies <= wiped) continue;  // all who held it may have lost their disks

@@ -28,7 +28,6 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
   node.ends.clear();
   for (auto& each : groups_) {
     const EraId era = each.first;
-    const Concerning about(verdicts_, era.group);
     const auto found =
         std::find_if(recovered.groups.begin(), recovered.groups.end(),
                      [&](const RecoveredGroup& one) { return one.group == era.group; });
@@ -73,11 +72,6 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
     if constexpr (requires { one.era; }) return this->HasFallback({one.group, one.era});
     return false;
   };
-  const auto group_of = [](const auto& one) {
-    if constexpr (requires { one.group; }) return one.group;
-    return kEveryGroup;
-  };
-  const Concerning about(verdicts_, std::visit(group_of, record));
   if (!with_fallback_.empty() && std::visit(is_of_fallback, record)) return;
   if (const auto* reset = std::get_if<ResetLog>(&record)) {
     OnLogStart(id, seq, reset->group, reset->start);

@@ -129,7 +129,10 @@ std::string_view LossNamedIn(std::string_view excuse) {
 
 void Exemptions::Grant(Exempt id, GroupId group, std::string_view why) {
   const Exemption& exemption = ExemptionOf(id);
-  granted_.push_back({id, group, ChecksOf(exemption)});
+  const CheckSet checks = ChecksOf(exemption);
+  REQUIRE(group == kEveryGroup || checks.none());
+  granted_.push_back({id, group});
+  suspended_ |= checks;
   if (is_record_void_ || exemption.kind == kRule) return;
   is_record_void_ = exemption.checks.starts_with(kAllBut);
   excuse_.append(excuse_.empty() ? "" : "; ").append(why);
@@ -141,12 +144,6 @@ void Exemptions::Grant(Exempt id, GroupId group, std::string_view why) {
 bool Exemptions::Has(Exempt id, GroupId group) const {
   return std::ranges::any_of(granted_,
                              [&](const Granted& one) { return one.id == id && one.Covers(group); });
-}
-
-bool Exemptions::Suspends(Check check, GroupId group) const {
-  return std::ranges::any_of(granted_, [&](const Granted& one) {
-    return one.checks.test(static_cast<std::size_t>(check)) && one.Covers(group);
-  });
 }
 
 bool Exemptions::LeavesOut(GroupId group) const {

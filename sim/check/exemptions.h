@@ -60,12 +60,13 @@ std::string_view LossNamedIn(std::string_view excuse);
 class Exemptions {
  public:
   // To one namespace, or to kEveryGroup. `why` joins the excuse, unless an earlier grant has ended the record.
+  // Requires: one for a single namespace suspends only its progress.
   void Grant(Exempt id, GroupId group, std::string_view why);
 
-  // In these three, kEveryGroup means any namespace.
+  // In these two, kEveryGroup means any namespace.
   bool Has(Exempt id, GroupId group) const;
-  bool Suspends(Check check, GroupId group) const;
   bool LeavesOut(GroupId group) const;
+  bool Suspends(Check check) const { return suspended_.test(static_cast<std::size_t>(check)); }
   // Nodes may contradict what they have promised, in any group, so the checkers keep no ghost state any more.
   bool is_record_void() const { return is_record_void_; }
   // Empty unless the run is excused.
@@ -79,10 +80,10 @@ class Exemptions {
 
     Exempt id;
     GroupId group;
-    CheckSet checks;
   };
 
   std::vector<Granted> granted_;
+  CheckSet suspended_;
   bool is_record_void_ = false;
   std::string excuse_;
 };

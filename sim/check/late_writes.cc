@@ -129,7 +129,6 @@ std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entr
 
 void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
                                    const char* how) {
-  const Concerning about(verdicts_, era.group);
   const Group* const group = Find(era.group);
   if (group == nullptr || IsGone(node)) return;
   if (restored_.contains(node) && !group->model->late().Remembers(era.era)) return;
@@ -166,7 +165,6 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
 
 void LateWriteCheck::OnEnd() {
   for (const auto& [id, group] : groups_) {
-    const Concerning about(verdicts_, id);
     if (group.is_dropped) continue;
     const LateModel::Summary& now = group.model->late().now();
     for (std::uint32_t number = 0; number <= group.model->mode().era; ++number) {

@@ -427,7 +427,6 @@ void SerialChecker::OnApplied(NodeId node, GroupId id, const ApplyResult& result
 }
 
 void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk) {
-  const Concerning about(state_->verdicts, id);
   if (id == kSystemGroup) return;
   Group& group = state_->At(id);
   if (chunk.mode.mode == Mode::kEventual || group.blind) return;  // not the log's rows
@@ -503,7 +502,6 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
 }
 
 void SerialChecker::OnComplete(OpId id, const Operation& operation) {
-  const Concerning about(state_->verdicts, operation.group);
   if (operation.group == kSystemGroup) return;
   Group& group = state_->At(operation.group);
   const auto found = group.open.find(id);

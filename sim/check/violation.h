@@ -60,7 +60,7 @@ class Verdicts {
   void Ignore(const CheckSet& checks) { ignored_ = checks; }
   // Whether a violation of `check` is passed over; it is counted then.
   bool PassesOver(Check check) {
-    if (!ignored_.test(static_cast<std::size_t>(check)) && !exemptions_.Suspends(check, subject_))
+    if (!ignored_.test(static_cast<std::size_t>(check)) && !exemptions_.Suspends(check))
       return false;
     passed_over_.Add(check);
     return true;
@@ -76,29 +76,12 @@ class Verdicts {
   const CheckCounts& passed_over() const { return passed_over_; }
 
  private:
-  friend class Concerning;
-
   std::optional<Violation> first_;
   std::uint64_t event_ = 0;
   CheckCounts counts_;
   CheckSet ignored_;
   CheckCounts passed_over_;
   Exemptions exemptions_;
-  GroupId subject_ = kEveryGroup;
-};
-
-// While it lives, violations are those of one namespace, and only its exemptions apply. Other violations may concern any.
-class Concerning {
- public:
-  Concerning(Verdicts& verdicts, GroupId group)
-      : verdicts_(verdicts), outer_(std::exchange(verdicts.subject_, group)) {}
-  Concerning(const Concerning&) = delete;
-  Concerning& operator=(const Concerning&) = delete;
-  ~Concerning() { verdicts_.subject_ = outer_; }
-
- private:
-  Verdicts& verdicts_;
-  GroupId outer_;
 };
 
 }  // namespace quorate::sim

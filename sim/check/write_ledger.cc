@@ -123,7 +123,6 @@ void WriteLedger::AddEffect(const Content& content) {
 }
 
 void WriteLedger::CheckAccount(const Content& content, const Account& account) {
-  const Concerning about(verdicts_, std::get<GroupId>(content));
   const GroupId group = std::get<GroupId>(content);
   const Form form = std::get<Form>(content);
   const std::string& name = std::get<2>(content);

@@ -37,7 +37,6 @@ class RequestObserver final : public ClientsPort {
     if (!IsOpen(request)) return;
     Pending& pending = requests_[static_cast<std::size_t>(request.value() - first_)];
     pending.open = false;
-    const Concerning about(shared_.verdicts, pending.group);
     shared_.Watch([&](Invariants& watch) {
       watch.OnReplyLeft(id_, request, outcome);
       watch.expiry().OnReply(id_, request, outcome, shared_.now());

@@ -184,7 +184,6 @@ void StepObserver::AfterWorkStep(const Input& result) {
   if (shared_.trace.textual()) TraceNode(shared_, id_, TellInput(result));
   const Applied* const applied = std::get_if<Applied>(&result);
   if (applied != nullptr) {
-    const Concerning about(shared_.verdicts, applied->group);
     ReportEra(applied->group, applied->mode);
     for (const auto& one : applied->results) shared_.serial.OnApplied(id_, applied->group, one);
   }
@@ -211,7 +210,6 @@ void StepObserver::AfterWork() {
     const EntryId applied = state->applied();
     const EntryId before = std::exchange(applied_[group], applied);
     if (before == applied) continue;
-    const Concerning about(shared_.verdicts, group);
     NoteLateState(hardware_, *state, before.index);
     shared_.Watch([&](Invariants& watch) {
       watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(shared_, hardware_.disk, *state));
@@ -253,7 +251,6 @@ void StepObserver::ReportEffects() {
   system_appended_.clear();
   for (const Effect& effect : host_.last_effects()) {
     if (const Apply* apply = std::get_if<Apply>(&effect)) {
-      const Concerning about(shared_.verdicts, apply->group);
       const Index before = shared_.committed.last(apply->group);
       NoteCommitted(shared_, *apply);
       ReportLateEntries(shared_, apply->group, before);
@@ -316,7 +313,6 @@ void StepObserver::ReportCatalogue() {
 }
 
 void StepObserver::ReportMerged(GroupId group) {
-  const Concerning about(shared_.verdicts, group);
   // The last entries of a namespace may be applied after its drop; the node acts on none of them.
   if (replica().group(group) == nullptr) return;
   const StateMachine* machine = host_.machine(group);

@@ -147,7 +147,6 @@ WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
 }
 
 bool WatchStreams::TakeMessages(Stream& stream) {
-  const Concerning about(shared_.verdicts, stream.group);
   Reader& reader = *stream.reader;
   while (stream.may_have_message && NextMessageAt(reader) <= shared_.now()) {
     const std::size_t max_changes =

@@ -122,7 +122,6 @@ void Phases::ScanContents() {
 
 // The whole state is read as a client would, and judged like any other read.
 void Phases::ScanMachine(const Machine& machine, GroupId group) {
-  const Concerning about(shared_.verdicts, group);
   const StateMachine* state = machine.host()->machine(group);
   if (state == nullptr) return;
   const std::string who = NodeName(machine.id()) + " group " + std::to_string(group.value());

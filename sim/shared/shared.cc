@@ -120,7 +120,7 @@ void Shared::Grant(Exempt id, GroupId group, std::string why) {
 }
 
 bool Shared::MustServeAgain() const {
-  return is_record_void() && !verdicts.exemptions().Suspends(Check::kOldClusterServes, kEveryGroup);
+  return is_record_void() && !verdicts.exemptions().Suspends(Check::kOldClusterServes);
 }
 
 }  // namespace quorate::sim

@@ -262,7 +262,6 @@ void Checkers::OnSend(const ObservedStep& step, const Send& send) {
 }
 
 void Checkers::OnApply(const ObservedStep& step, const Apply& apply) {
-  const Concerning about(verdicts_, apply.group);
   const NodeId id = step.node.id;
   const GhostReplica& replica = step.node.ReplicaOf(apply.group);
   machines.CheckOrder(step, replica, apply);
@@ -279,7 +278,6 @@ void Checkers::OnApply(const ObservedStep& step, const Apply& apply) {
 }
 
 void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
-  const Concerning about(verdicts_, query.group);
   if (query.items.size() == 1 && query.items.front().request == kOwnQuery) return;
   const GhostReplica& replica = step.node.ReplicaOf(query.group);
   const GroupView* after = step.After(query.group);  // the query may have waited for its era
@@ -318,7 +316,6 @@ void Checkers::OnMessageLeft(GhostNode& node, NodeId to, const PeerMessage& mess
 
 void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
                                   const PeerMessage& message) {
-  const Concerning about(verdicts_, replica.group);
   const NodeId id = replica.node.id;
   if (const auto term = TermTold(message, message.group)) promises.OnTermLeft(replica, *term);
   const Match route{

@@ -144,7 +144,7 @@ void GhostCluster::AddReplica(GhostNode& node) {
   const auto slot = static_cast<std::uint32_t>(node.replicas.size());
   const GroupId group = groups_[slot];
   const std::string name = group == kSystemGroup ? "sys" : absl::StrCat("g", group.value());
-  const Reporter reporter(verdicts_, absl::StrCat("n", node.id.value(), " ", name, ": "), group);
+  const Reporter reporter(verdicts_, absl::StrCat("n", node.id.value(), " ", name, ": "));
   node.replicas.push_back(std::make_unique<GhostReplica>(
       GhostReplica{reporter, node, ghosts_[slot], group, slot, replica_count_++}));
 }

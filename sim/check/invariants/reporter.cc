@@ -6,7 +6,6 @@
 namespace quorate::sim {
 
 void Reporter::Report(Check check, std::initializer_list<Part> message) const {
-  const Concerning about(verdicts_, subject_);
   if (verdicts_.PassesOver(check)) return;
   std::string text = prefix_;
   for (const Part& part : message) {

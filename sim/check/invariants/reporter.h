@@ -16,8 +16,8 @@ namespace quorate::sim {
 
 class Reporter {
  public:
-  Reporter(Verdicts& verdicts, std::string prefix, GroupId subject = kEveryGroup)
-      : verdicts_(verdicts), prefix_(std::move(prefix)), subject_(subject) {}
+  Reporter(Verdicts& verdicts, std::string prefix)
+      : verdicts_(verdicts), prefix_(std::move(prefix)) {}
 
   // Counts the evaluation, reports a violation unless `holds`, and returns `holds`.
   template <class... Parts>
@@ -43,7 +43,6 @@ class Reporter {
 
   Verdicts& verdicts_;
   std::string prefix_;
-  GroupId subject_;
 };
 
 }  // namespace quorate::sim

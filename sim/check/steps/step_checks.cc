@@ -71,8 +71,7 @@ struct StepSplitter {
 
 ReplicaRules& StepSplitter::RulesOf(GroupId group) {
   if (const auto found = replicas.find(group); found != replicas.end()) return found->second;
-  const Reporter reporter(verdicts, absl::StrCat("n", node.value(), " g", group.value(), ": "),
-                          group);
+  const Reporter reporter(verdicts, absl::StrCat("n", node.value(), " g", group.value(), ": "));
   return replicas.emplace(group, ReplicaRules{reporter}).first->second;
 }
 
