@@ -9,20 +9,22 @@
 namespace quorate {
 namespace {
 
-// A vector whose table is unknown here does not show its sealed logs. They precede its latest log of the same origin.
+// A vector whose table is unknown here may hold any sealed log that it does not list.
 bool MayHoldSealed(const VersionVector& reported, WriterId writer) {
-  if (reported.seal() == (reported.sealed() ? reported.sealed()->index : Index())) return false;
-  return std::ranges::any_of(reported.origins(), [&](const OriginAt& at) {
-    return at.origin.origin == writer.origin && at.origin > writer;
-  });
+  const Index table = reported.sealed() ? reported.sealed()->index : Index();
+  return reported.seal() != table && reported.Of(writer) == reported.SealedEndOf(writer).seq;
 }
 
-// That peer's reports then say nothing of the log, for itself or for other members.
+// That peer's reports then say nothing of the log, for itself or for other members. Only a log with a successor is sealed.
 bool IsSealedAtPeer(const EraCore& core, WriterId writer) {
   return std::ranges::any_of(core.reports.peers(), [&](const PeerReport& peer) {
     const VersionVector& have = peer.last.have;
-    return have.seal() > core.logs.have().seal() && have.Of(writer) == OriginSeq() &&
-           MayHoldSealed(have, writer);
+    const auto succeeds = [&](const OriginAt& at) {
+      return at.origin.origin == writer.origin && at.origin > writer;
+    };
+    return have.seal() > core.logs.have().seal() && MayHoldSealed(have, writer) &&
+           (std::ranges::any_of(have.origins(), succeeds) ||
+            std::ranges::any_of(core.logs.have().origins(), succeeds));
   });
 }
 
