@@ -159,7 +159,6 @@ void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drai
 // The cursor of a fallback log has one holder, which moves it to its own branch. Holders that share one would never agree.
 void LateDrain::OnFork(ReplicaContext& context, const LateLogId& id, Drain& drain,
                        const OriginPlace& place) {
-  SOMETIMES(true, "late.fork_found");
   Cursor& cursor = drain.cursors[id];
   cursor.place = place;
   if (drain.window.id == id) drain.Restart();

@@ -227,7 +227,6 @@ void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Repa
   const bool is_of_branch = FillGap(logs, log, pass, reply.batch);
   SOMETIMES(!pass.gap, "repair.origin_entry_fetched");
   if (is_of_branch) return;
-  SOMETIMES(true, "repair.other_branch_refused");
   pass.hole->replies.insert_or_assign(
       from, RepairReply{reply.wanted, RepairVerdict::kAbsent, reply.sender_term});
   Decide(logs, log, pass);

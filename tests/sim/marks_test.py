@@ -16,9 +16,10 @@ CALLED = re.compile(r'\b(?:SOMETIMES|ReachMark)\s*\(|\bMark\s*\(\s*shared_?\s*,'
 # Where the three are declared, not called.
 DECLARATIONS = {'engine/base/check.h', 'engine/base/check.cc', 'sim/shared/shared.h'}
 BEYOND_THE_STANDARD_SUITE = {'mode.ended_with_other_rows', 'repair.restart_for_given_up_state',
-                             'era.unreplicated_limit_reached', 'repair.other_branch_refused', 'repair.read_past_gap',
-                             'era.own_log_is_behind', 'era.tie_decided_by_content', 'late.fork_found'}
-RETIRED = {'fork.beyond_repair', 'fork.branch_merged', 'fork.peer_yielded', 'fork.repaired_without_a_state'}
+                             'era.unreplicated_limit_reached', 'repair.read_past_gap',
+                             'era.own_log_is_behind', 'era.tie_decided_by_content'}
+RETIRED = {'fork.beyond_repair', 'fork.branch_merged', 'fork.peer_yielded', 'fork.repaired_without_a_state',
+           'late.fork_found', 'repair.other_branch_refused'}
 
 
 def marks_of(root):
