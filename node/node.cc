@@ -216,7 +216,8 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
     RefuseFromNowOn(settings_);
     journal_.Say("node.stopped", {{"why",
                                    "the data directory is an old copy: a peer has seen a later "
-                                   "boot of this node; replace this member"}});
+                                   "boot of this node, or this machine was resumed from a snapshot "
+                                   "of its memory; keep the directory, and replace this member"}});
     return kDataLost;
   }
   if (host_.needs_restart() || set_aside_.needs_restart()) {

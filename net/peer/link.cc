@@ -96,9 +96,11 @@ void Link::OnTimer(MonoTime now, LinkOutputs& out) {
   Say(now, out);
 }
 
-std::optional<BatchFrame> Link::Pack(LinkSession session, std::vector<PeerMessage> messages) const {
+std::optional<BatchFrame> Link::Pack(LinkSession session, std::vector<PeerMessage> messages,
+                                     PersistSeq synced) {
   if (!up_ || session != last_session_) return std::nullopt;
-  return BatchFrame{self_, peer_, conn_, *peer_conn_, std::move(messages)};
+  announced_ = std::max(announced_, synced);
+  return BatchFrame{self_, peer_, conn_, *peer_conn_, std::move(messages), synced};
 }
 
 std::optional<RejectReason> Link::IsPast(const HelloFrame& hello) const {
@@ -137,7 +139,9 @@ std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (past && !(past == RejectReason::kOtherDisk && AllowsRecovery(hello))) return past;
   if (!hello.seen.has_value()) return std::nullopt;
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;
-  if (*hello.seen > conn_) return RejectReason::kOwnPast;
+  const bool was_resumed = hello.heard.boot == conn_.boot && hello.heard.writes > announced_ &&
+                           hello.seen->incarnation == conn_.incarnation;
+  if (*hello.seen > conn_ || was_resumed) return RejectReason::kOwnPast;
   if (AllowsRecovery(hello)) return std::nullopt;
   // Until it is enabled, this side may not know the cluster's ID. A later hello repeats the claim.
   if (!enabled_ && hello.protocol >= kProtocolWithWatermarks) return std::nullopt;

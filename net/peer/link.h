@@ -19,7 +19,8 @@
 //   member goes on without that link; but what was promised to the stranger may count, so that the member's next life is refused.
 // Old disks, from protocol 7: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
 //   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
-//   it meanwhile, but keeps that watermark until a batch of the new boot arrives.
+//   it meanwhile, but keeps that watermark until a batch of the new boot arrives. A greater count of *this* boot than was sent
+//   means that the machine was resumed from a snapshot of its memory, which no recovery covers (kOwnPast).
 // Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
 //   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
 //   lags then repeats it in the newer protocol.
@@ -71,7 +72,7 @@ enum class RejectReason : std::uint8_t {
   kOtherDisk,  // the peer's disk has forgotten the life that is known here; or the peer has seen a stranger's
   kOlderAttempt,  // hello of an attempt that is over
   kOtherSession,  // batch of a session that is over, or not agreed on yet
-  kOwnPast,       // the peer has seen a later life of *this* node: this disk went back in time
+  kOwnPast,  // the peer has seen a later state of *this* node: its disk or memory went back in time
 };
 inline constexpr std::size_t kRejectReasons = 9;
 const char* NameOf(RejectReason reason);
@@ -105,8 +106,9 @@ class Link {
   // When OnTimer is due; kNever while up or not enabled.
   MonoTime NextTimer() const { return next_hello_; }
 
-  // The messages as a frame of the current session, or nullopt if `session` is over.
-  std::optional<BatchFrame> Pack(LinkSession session, std::vector<PeerMessage> messages) const;
+  // The messages as a frame of the current session, or nullopt if `session` is over. `synced`: the count of this boot's watermark.
+  std::optional<BatchFrame> Pack(LinkSession session, std::vector<PeerMessage> messages,
+                                 PersistSeq synced = {});
 
   // For its hellos from now on.
   void SetCluster(ClusterVersion version, ClusterId id);
@@ -159,6 +161,7 @@ class Link {
   std::optional<ConnNumber> peer_conn_;
   std::optional<Life> peer_life_;
   std::vector<Watermark> past_boots_;
+  PersistSeq announced_;  // the greatest count that a batch to the peer has carried
   bool has_recorded_old_disk_ = false;
   bool has_checked_disk_ =
       false;  // against a hello that the peer sent after it had accepted this boot

@@ -134,12 +134,10 @@ void LinkTable::OnTimer(MonoTime now, LinkOutputs& out) {
   FindNextTimer();
 }
 
-std::optional<BatchFrame> LinkTable::Pack(Outgoing outgoing) const {
-  const Link* const found = link(outgoing.to);
+std::optional<BatchFrame> LinkTable::Pack(Outgoing outgoing) {
+  Link* const found = Find(outgoing.to);
   if (found == nullptr) return std::nullopt;
-  std::optional<BatchFrame> batch = found->Pack(outgoing.session, std::move(outgoing.messages));
-  if (batch) batch->synced = synced_;
-  return batch;
+  return found->Pack(outgoing.session, std::move(outgoing.messages), synced_);
 }
 
 const Link* LinkTable::link(NodeId peer) const {

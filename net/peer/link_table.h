@@ -61,9 +61,9 @@ class LinkTable {
   MonoTime NextTimer() const { return next_timer_; }
 
   // What the host wants to send, as a frame; nullopt if its session is over or its receiver unknown.
-  std::optional<BatchFrame> Pack(Outgoing outgoing) const;
+  std::optional<BatchFrame> Pack(Outgoing outgoing);
 
-  // Whether this node must stop: a member with this cluster's ID has seen a later boot of it, and a recovery cannot help
+  // Whether this node must stop: a member with this cluster's ID has seen a later state of it, and a recovery cannot help
   // (link.h). Without an ID, the sender of such a claim may belong to another cluster. It is then believed only if so many
   // members make it that the rest are no majority.
   bool is_disk_outdated() const { return is_disk_outdated_; }

@@ -18,7 +18,7 @@ SendLimits SendLimitsOf(const NetworkConfig& network) {
 
 }  // namespace
 
-Uplink::Uplink(Shared& shared, Wire& wire, NodeId self, const LinkTable& links)
+Uplink::Uplink(Shared& shared, Wire& wire, NodeId self, LinkTable& links)
     : shared_(shared), wire_(wire), self_(self), links_(links) {}
 
 void Uplink::Send(Outgoing outgoing) {

@@ -18,7 +18,7 @@ namespace quorate::sim {
 
 class Uplink {
  public:
-  Uplink(Shared& shared, Wire& wire, NodeId self, const LinkTable& links);
+  Uplink(Shared& shared, Wire& wire, NodeId self, LinkTable& links);
 
   void Send(Outgoing outgoing);
   // Ends the transmissions that are due, and starts the next ones.
@@ -43,7 +43,7 @@ class Uplink {
   Shared& shared_;
   Wire& wire_;
   NodeId self_;
-  const LinkTable& links_;
+  LinkTable& links_;
   std::map<NodeId, Line> lines_;
   bool may_split_ = false;
 };

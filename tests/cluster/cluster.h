@@ -169,7 +169,8 @@ class Cluster {
     node.map.remember = false;
     node.flushed = node.map;
   }
-  void Boot(NodeId id) {
+  // `resumes`: it continues the log of this earlier boot, as a machine does that is resumed with its memory.
+  void Boot(NodeId id, BootId resumes = {}) {
     Node& node = nodes_.at(id);
     Recovered recovered =
         node.log.Recover({.cluster = 1, .node = id, .incarnation = Incarnation(1)});
@@ -194,6 +195,11 @@ class Cluster {
       }
     }
     recovered.boot_nonce = ++boots_;
+    if (resumes != BootId()) {
+      recovered.last_boot = BootNumber(recovered.last_boot.value() - 1);
+      recovered.boot_nonce = static_cast<std::uint32_t>(resumes.value());
+      REQUIRE(BootIdOf(Next(recovered.last_boot), recovered.boot_nonce) == resumes);
+    }
     node.ports = std::make_unique<Ports>(*this, id);
     node.host = std::make_unique<Host>(recovered, options_,
                                        HostPorts{node.log, *node.ports, *node.ports, *node.ports});

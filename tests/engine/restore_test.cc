@@ -415,6 +415,38 @@ TEST(Restore, BelowClusterVersion7ANodeThatHasForkedStops) {
   }
 }
 
+// Its links have not noticed the resume, because the peer that it meets first may lag.
+TEST(Resume, ANodeThatHasForkedItsLogStopsAndKeepsIt) {
+  for (const NodeId first : {kA, kB}) {
+    for (const int alone : {3, 8, 20}) {
+      SCOPED_TRACE(testing::Message() << first.value() << " " << alone);
+      RestoredCluster cluster;
+      cluster.WriteMany(kC, "common", 3);
+      const WriterId writer = cluster.LogsOf(kC).own();
+      const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+      cluster.nodes.Isolate(kB);
+      cluster.WriteMany(kC, "forgotten", 8);
+      cluster.nodes.RestoreDisk(kC, copy);
+      cluster.nodes.Isolate(kA);
+      cluster.nodes.Boot(kC, writer.boot);
+      cluster.nodes.Run(Seconds(2));
+      cluster.WriteMany(kC, "alone", alone);
+      cluster.nodes.Heal();
+      cluster.nodes.Isolate(first == kA ? kB : kA);
+      cluster.nodes.Run(Seconds(3));
+      cluster.nodes.Heal();
+      cluster.nodes.Run(Seconds(5));
+      EXPECT_EQ(cluster.ReplicaOf(kC).stop_reason(), StopReason::kForked);
+      EXPECT_TRUE(first == kA || cluster.ReplicaOf(kB).has_fork());
+      EXPECT_EQ(cluster.Read(kA, "forgotten7"), "v");
+      cluster.nodes.Isolate(kC);
+      cluster.nodes.Restart(kC);
+      cluster.nodes.Run(Seconds(2));
+      EXPECT_EQ(cluster.Read(kC, "alone2"), "v");
+    }
+  }
+}
+
 TEST(Restore, BelowClusterVersion7ANodeThatHasNotWrittenCatchesUp) {
   RestoredCluster cluster(AtVersion(kClusterVersion6));
   cluster.RestoreNodeC(8, 0);

@@ -109,6 +109,26 @@ TEST_F(OldDiskLink, ABatchDoesNotStandInForTheHelloThatWouldShowIt) {
   EXPECT_TRUE(Meet());
 }
 
+TEST_F(OldDiskLink, AResumedMachineStopsExactlyIfThePeerHasHeardMoreThanItHasSent) {
+  const LinkTable snapshot = node_;
+  const LinkTable heard = peer_;
+  for (const std::uint64_t announced : {7U, 8U}) {
+    for (const std::uint64_t synced_alone : {7U, 900U}) {
+      node_ = snapshot;
+      peer_ = heard;
+      Announce(announced);
+      node_ = snapshot;
+      LinkOutputs lost;
+      node_.Reset(kStart, kPeer, lost);
+      peer_.Reset(kStart, kNode, lost);
+      node_.SetDisk(PersistSeq(synced_alone), false);
+      EXPECT_FALSE(Meet());
+      EXPECT_EQ(node_.is_disk_outdated(), announced > 7);
+      EXPECT_EQ(IsUp(), announced == 7);
+    }
+  }
+}
+
 TEST_F(OldDiskLink, WatermarksAreStoredOnceASecondAndWhenTheLinkBreaks) {
   EXPECT_EQ(peer_.TakeLives(kStart).value().at(kNode).heard, At(20, 7));
   Announce(8);
