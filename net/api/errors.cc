@@ -374,10 +374,12 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
           absl::StrCat("TIMEOUT ", in,
                        ": the request timed out and will not be applied; it is safe to retry"));
     case Refusal::kBusy:
-      return Error(
-          ErrorCode::kBusy,
-          absl::StrCat(in,
-                       " retry_ms=100: not applied: too many requests are in flight; retry later"));
+      return Error(ErrorCode::kBusy,
+                   absl::StrCat(in, " retry_ms=100: not applied: too many requests are in flight",
+                                standing && standing->mode == Mode::kEventual
+                                    ? ", or this node has restarted too often without a majority"
+                                    : "",
+                                "; retry later"));
     case Refusal::kNoSpace:
       return Error(ErrorCode::kNoSpace,
                    absl::StrCat(in,
