@@ -78,6 +78,18 @@ void RestoreInIsolation(AimedRunDraft& run) {
              run.now_ns - alone.now_ns + run.timeout_ns / run.dice.LogBetween(1, 4));
 }
 
+// Two clones of one disk run in turn, and each reaches only one peer. Neither knows what the other has written.
+void RunTwoClones(AimedRunDraft& run) {
+  NodeId peer = run.subject;
+  for (int clone = 0; clone < 2; ++clone) {
+    peer = run.VoterAfter(peer);
+    const std::int64_t span_ns = run.Timeouts(1, 3);
+    if (peer != run.subject) run.Do(PartitionAction{{std::vector{run.subject, peer}}}, span_ns);
+    RestartBriefly(run, run.subject, Loss::kImage);
+    if (clone == 0) run.now_ns += span_ns + run.Timeouts(0, 2);
+  }
+}
+
 // The subject votes, and forgets that while the election may still be open.
 void RestoreAfterVote(AimedRunDraft& run) {
   const NodeId candidate = run.VoterAfter(run.VoterAfter(run.subject));
@@ -125,7 +137,7 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
     return run.Timeouts(4);
   }
   run.Do(ImageAction{run.subject});
-  const std::uint64_t pattern = run.dice.Below(6);
+  const std::uint64_t pattern = run.dice.Below(7);
   if (pattern == 0) {
     // So few writes are forgotten that the next boots make more.
     run.now_ns += run.timeout_ns / run.dice.LogBetween(1, 6);
@@ -141,6 +153,7 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
     AddHandicaps(run);
     RestartBriefly(run, run.subject, Loss::kImage);
   }
+  if (pattern == 6) RunTwoClones(run);
   // The steps begin with the restore.
   run.now_ns -= run.timeout_ns / 8;
   return run.Timeouts(5);
