@@ -3,8 +3,8 @@
 // Model: an entry is *covered* once an applied `Collect` or `Release` includes it. A `Collect` *names* the writers whose promises
 //   allow it. It cannot rule out another log: a restored node may write below the horizon, or refresh a deleted key. Such a write
 //   loses to the tombstone on one replica, and finds none on another. So after rows were removed, each replica merges again the
-//   uncovered entries of all other logs. Any node may have refreshed such a key, so a replica on which a refresh above the horizon
-//   has lost merges all logs again.
+//   uncovered entries of all other logs. Any node may have refreshed such a key, so a replica on which a refresh has lost to a
+//   write that the refresh's node had collected merges all logs again, until the horizon passes that refresh.
 //   The rows then depend only on the applied index and the merged entries.
 // Invariants: only covered entries are compacted. No entry covers more while a second merge is pending.
 // Stored: part of the meta row; needs cluster version 7.
@@ -38,8 +38,7 @@ struct Coverage {
   VersionVector covered;            // it has the table of the sealed logs
   WriterList named = {};            // by the Collect that has set the horizon
   std::vector<OriginAt> redo = {};  // the next entry of each log that this replica merges again
-  Stamp lost_refresh =
-      {};  // of the latest refresh that has lost to an earlier write on this replica
+  Stamp lost_refresh = {};          // of the latest such refresh
   friend bool operator==(const Coverage&, const Coverage&) = default;
 
   bool empty() const {

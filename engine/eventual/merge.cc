@@ -60,13 +60,14 @@ absl::Status AddStoredConflict(std::string_view key, RowOverlay& rows, const Row
   return absl::OkStatus();
 }
 
-// A refresh that has lost to an earlier write would win once that write is collected.
-void NoteLostRefresh(const RowRank& loser, const RowRank& winner, FoundConflicts& found) {
+// The refresh's node had collected the winner, so a restored node had brought the key back. The refresh wins once this replica
+// collects the winner too. A refresh that has merely raced with the winner is covered before that.
+void NoteLostRefresh(const RowRank& loser, std::string_view seen, const Version& winner,
+                     FoundConflicts& found) {
   const Version& refresh = loser.refreshed;
-  if (refresh == Version{} || winner.version == loser.version ||
-      winner.version > Version{refresh.era, refresh.ord, 0xffff})
-    return;
-  SOMETIMES(true, "era.refresh_lost_to_earlier_write");
+  if (refresh == Version{} || winner == loser.version || winner.era != refresh.era) return;
+  SOMETIMES(winner.ord <= refresh.ord, "era.refresh_lost_to_earlier_write");
+  if (winner.ord > HorizonOf(seen)) return;
   found.lost_refresh = std::max(found.lost_refresh, Stamp(refresh.ord));
 }
 
@@ -111,7 +112,7 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
       ++(*has_won ? counts.won : counts.repeated);
     } else if (slot.rank() < rank) {
       ++counts.won;
-      NoteLostRefresh(slot.rank(), rank, lost);
+      NoteLostRefresh(slot.rank(), slot.seen(), rank.version, lost);
       if (write.replaced != there && IsConflict(slot.header(), row)) {
         ++counts.conflicts;
         if (absl::Status read = AddStoredConflict(write.key, rows, row, lost); !read.ok())
@@ -124,7 +125,7 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
       rows.Store(write.key, slot, row);
     } else {
       ++counts.lost;
-      NoteLostRefresh(rank, slot.rank(), lost);
+      NoteLostRefresh(rank, write.seen, there, lost);
       SOMETIMES(write.is_refresh && !slot.present(), "era.refresh_lost_to_delete");
       if (write.is_refresh || !IsConflict(row, slot.header())) continue;
       ++counts.conflicts;

@@ -27,6 +27,16 @@ std::string SeenAfter(const Ancestry& last, const Version& version, std::uint64_
   return seen;
 }
 
+std::string SeenOfRefresh(const Ancestry& row, std::uint32_t era, std::uint64_t horizon) {
+  if (row.seen.empty() || row.version.era != era) return SeenAfter(row, {.era = era}, horizon);
+  Decoder in(row.seen);
+  std::string seen;
+  Encoder(seen).Varint(std::max(horizon, in.Varint()));
+  return seen.append(in.Rest());
+}
+
+std::uint64_t HorizonOf(std::string_view seen) { return seen.empty() ? 0 : Decoder(seen).Varint(); }
+
 bool HasSeen(const Ancestry& write, const Version& earlier) {
   if (earlier.era != write.version.era || earlier.origin == write.version.origin) return true;
   if (write.seen.empty()) return earlier <= write.replaced;

@@ -2,7 +2,7 @@
 //
 // Model: a write has seen the chain of rows that it replaced. Its own origin's writes are implied, and `replaced` names the
 //   last row. `seen` adds the latest timestamp of each further origin, and a *horizon*: the chain began at an absent key,
-//   whose rows up to that timestamp had been collected.
+//   whose rows up to that timestamp had been collected. From cluster version 7 on, a refresh raises it to its replica's.
 //   A write from below cluster version 6 has no `seen`. It counts as having seen all versions up to `replaced`.
 // Stored and sent: varints of the horizon, then of (origin, timestamp) pairs. Errors: a malformed rest is ignored.
 #pragma once
@@ -22,6 +22,10 @@ struct Ancestry {
 
 // The `seen` of a write with this version that replaces `last`. `horizon`: that of its replica.
 std::string SeenAfter(const Ancestry& last, const Version& version, std::uint64_t horizon);
+// The `seen` of a refresh of `row` in this era.
+std::string SeenOfRefresh(const Ancestry& row, std::uint32_t era, std::uint64_t horizon);
+// 0 if it is empty.
+std::uint64_t HorizonOf(std::string_view seen);
 // Requires: `earlier` is less than the write's version.
 bool HasSeen(const Ancestry& write, const Version& earlier);
 

@@ -114,10 +114,13 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
     SOMETIMES(write.is_refresh, "era.refreshed");
     write.replaced = write.is_refresh ? replaced_by_last : last.version;
     if (write.is_refresh) write.value_version = last.version;
-    // After a restart the node may not know the cluster version yet, but its rows do.
+    // After a restart the node may not know the cluster version yet, but its state does.
+    const Ancestry ancestry{last.version, replaced_by_last, write.seen};
+    const std::uint64_t horizon = meta_.cleanup.horizon;
     if (!write.is_refresh && (cluster >= kClusterVersion6 || !write.seen.empty())) {
-      const Ancestry ancestry{last.version, replaced_by_last, write.seen};
-      write.seen = seen.emplace_back(SeenAfter(ancestry, version, meta_.cleanup.horizon));
+      write.seen = seen.emplace_back(SeenAfter(ancestry, version, horizon));
+    } else if (write.is_refresh && !meta_.coverage.named.empty()) {
+      write.seen = seen.emplace_back(SeenOfRefresh(ancestry, version.era, horizon));
     }
     const Size after = write.value.has_value() ? SizeOfRow(write.key, *write.value) : Size{};
     growth += after - before;
@@ -202,11 +205,7 @@ absl::Status StateMachine::Merge(std::uint32_t era, WriterId origin, OriginSeq f
   }
   meta.merged.Raise(origin, last);
   if (is_redo) meta.coverage.SetRedo({origin, last < held ? Next(last) : OriginSeq()});
-  // The meta row can store it only from cluster version 7 on.
-  const auto has_boot = [](const OriginAt& at) { return at.origin.boot != BootId(); };
-  if (conflicts.lost_refresh > meta.coverage.lost_refresh &&
-      std::ranges::any_of(meta.merged.origins(), has_boot))
-    meta.coverage.lost_refresh = conflicts.lost_refresh;
+  meta.coverage.lost_refresh = std::max(meta.coverage.lost_refresh, conflicts.lost_refresh);
   std::vector<MapChange> changes;
   Flush(rows, changes, meta);
   changes.push_back({Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)});

@@ -45,6 +45,7 @@ hidden byte same_rows, stays_deleted, write_wins, tokens_kept, converges;
 
 typedef Entry {
   byte writer, stamp;
+  byte horizon; /* of a refresh: that of its node */
   byte before;  /* the earlier entries of its log */
   short rank    /* the value's version, then the refresh's; 0 for a promise */
 }
@@ -60,7 +61,7 @@ typedef Node {
   byte held, dropped;  /* the logs reach to `held`, but lack the uncovered entries in `dropped` */
   byte applied, merged, row;
   byte redo;           /* the entries that await their second merge */
-  byte lost_refresh;   /* the latest timestamp of a refresh that has lost to an earlier write */
+  byte lost_refresh;   /* the latest timestamp of a refresh that has lost to a write which its node had collected */
   byte reported, reported_writer  /* as the leader knows them */
 }
 Entry entry[ENTRIES + 1];
@@ -92,7 +93,7 @@ inline MergeInto(target, entries) {
 
 /* The timestamp of the value, which a refresh repeats. */
 #define VALUE_STAMP(e) (entry[e].rank / 64 / NODES)
-#define IS_LOST_REFRESH(a, b) (HAS(ALL_REFRESHES, a) && entry[b].rank / 64 > entry[a].rank / 64 && VALUE_STAMP(b) <= entry[a].stamp)
+#define IS_LOST_REFRESH(a, b) (HAS(ALL_REFRESHES, a) && entry[b].rank / 64 > entry[a].rank / 64 && VALUE_STAMP(b) <= entry[a].horizon)
 
 /* Code: Merge */
 inline MergeEntry(one) {
@@ -125,6 +126,7 @@ inline Merge() {
 inline Write(leap) {
   leaps = leaps + leap; me.clock = me.clock + 1 + leap; me.issued = me.clock;
   entry[e].writer = me.writer; entry[e].stamp = me.clock; entry[e].before = me.held & LOG(e);
+  for (i : 0 .. me.applied) { TRY(HAS(ALL_REFRESHES, e) -> entry[e].horizon = MAX(entry[e].horizon, raft[i].horizon)) }
   i = (me.clock + 1) * NODES - 1 - n;  /* the lower node wins a tie */
   entry[e].rank = (HAS(ALL_PROMISES, e) -> 0 : (HAS(ALL_REFRESHES, e) -> entry[me.row].rank / 64 * 64 + i : i * 64));
   CHECK(write_wins, HAS(ALL_PROMISES, e) || entry[e].rank > entry[me.row].rank);

@@ -25,6 +25,9 @@ void CheckSealRules(const GroupStep& step) {
   if (step.era == nullptr || !step.eras.IsTracked(step.era_id())) return;
   const Era& era = *step.era;
   kNoForkRule(step, era.forks().empty(), "finds that a log has forked");
+  kSealRule(step,
+            era.state().coverage().lost_refresh == Stamp() || step.eras.HasRestore(step.era_id()),
+            "is going to merge all logs again, although no node was restored");
   if (step.replica.cluster_version() < kClusterVersion7) return;
   step.Emitted<Prepare>([&](const Prepare&) {
     kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");
