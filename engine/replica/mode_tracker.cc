@@ -253,14 +253,18 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
          });
 }
 
-// Whether this node's state is complete, and has entries that its log has compacted and the leader lacks.
+// Whether this node's state is complete, and has entries that its log has compacted and the leader has skipped.
+// A log that the leader has sealed is missing from its vector too, but has no tip. With other members, two quorums need not meet.
 bool HasStateThatLeaderNeeds(const Raft& raft, const Era& era) {
   const PeerReport* const leader = era.reports().Find(raft.leader());
   if (leader == nullptr || !leader->has_reported || era.logs().HasGap() ||
-      era.state().has_diverged())
+      era.state().has_diverged() || leader->members_epoch != era.core().members_epoch)
     return false;
   return std::ranges::any_of(era.logs().all(), [&](const auto& one) {
-    return leader->have.Of(one.first) < one.second.dropped().seq;
+    const OriginSeq dropped = one.second.dropped().seq;
+    const auto tip = leader->tips.find(one.first);
+    return tip != leader->tips.end() && tip->second.last.seq >= dropped &&
+           leader->have.Of(one.first) < dropped;
   });
 }
 

@@ -303,6 +303,41 @@ TEST(Restore, TheOnlyHolderOfTheForgottenWritesLagsBehindTheCompactedRaftLog) {
   cluster.ExpectHealed();
 }
 
+// Node A has not heard node C since the copy, so the two continue the Raft log without node B, whose last term is later.
+TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
+  for (const int written : {1, 20}) {
+    SCOPED_TRACE(written);
+    Options options = Compacting();
+    options.era.keep_most = 2;
+    RestoredCluster cluster(options);
+    Cluster& nodes = cluster.nodes;
+    cluster.WriteMany(kC, "common", 3);
+    nodes.Run(Seconds(2));
+    nodes.Isolate(kA);
+    nodes.Run(Seconds(2));
+    const Cluster::Disk copy = nodes.CopyDisk(kC);
+    for (const NodeId to : {kC, kB, kC, kB, kC, kB}) {
+      nodes.Feed(to == kB ? kC : kB, TransferLeadership{kEventual, to});
+      nodes.Run(Milliseconds(300));
+    }
+    cluster.Write(kB, "apart");
+    nodes.RestoreDisk(kC, copy);
+    nodes.Heal();
+    nodes.Isolate(kB);
+    nodes.Boot(kC);
+    nodes.Run(Seconds(2));
+    cluster.WriteMany(kC, "new", written);
+    nodes.Run(Seconds(2));
+    ASSERT_GT(nodes.raft(kB, kEventual).log().last().term,
+              nodes.raft(kA, kEventual).log().last().term);
+    nodes.Heal();
+    nodes.Isolate(kC);
+    nodes.Run(Seconds(3));
+    nodes.Heal();
+    cluster.ExpectHealed();
+  }
+}
+
 TEST(Restore, WritesWithAClockThatWasBehindSpread) {
   RestoredCluster cluster;
   const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
