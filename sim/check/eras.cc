@@ -119,7 +119,9 @@ void Eras::OnCollect(NodeId id, GroupId of, std::string_view payload) {
     const auto later = std::partition_point(
         log.begin(), log.end(), [&](const Made& made) { return made.stamp <= collect->upto; });
     const OriginAt last{each.first, OriginSeq(static_cast<std::uint64_t>(later - log.begin()))};
-    if (last.seq == OriginSeq() || IsOfRestoredNode(number, last.origin)) continue;
+    if (last.seq == OriginSeq() ||
+        (IsOfRestoredNode(number, last.origin) && !Contains(collect->named, last.origin)))
+      continue;
     // What a lost node goes on making nobody takes.
     const bool is_lost = StandsOnlyWithLost(number, last);
     verdicts_.Expect(Check::kCollected, is_lost || AllHold(number, last), [&] {

@@ -11,9 +11,12 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
                   "collects before it knows all writers");
   if (collect.upto <= step.era->collector().horizon()) return;  // a further page
   const VersionVector needs = step.Expand(collect.needs);
+  const auto may_be_unknown = [&](WriterId writer) {
+    return step.eras.IsOfRestoredNode(step.era_id(), writer) && !Contains(collect.named, writer);
+  };
   VersionVector older;
   for (const auto& [origin, stamps] : ledger.stamps) {
-    if (step.eras.IsOfRestoredNode(step.era_id(), origin)) continue;
+    if (may_be_unknown(origin)) continue;
     const auto count = std::ranges::upper_bound(stamps, collect.upto) - stamps.begin();
     older.Raise(origin, std::min(OriginSeq(static_cast<std::uint64_t>(count)),
                                  step.era->logs().have().Of(origin)));
@@ -29,8 +32,7 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
   }
   for (const auto& [dot, seen] : ledger.refreshes)
     kCollectionRule(step,
-                    seen.Covers(older) || needs.Holds(dot) ||
-                        step.eras.IsOfRestoredNode(step.era_id(), dot.origin) ||
+                    seen.Covers(older) || needs.Holds(dot) || may_be_unknown(dot.origin) ||
                         !step.era->logs().have().Holds(dot),
                     "collects without naming refresh ", dot.seq, " of origin ", dot.origin,
                     ", which has not seen all that is collected");
