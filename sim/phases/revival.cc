@@ -5,6 +5,14 @@
 #include "absl/strings/str_cat.h"
 
 namespace quorate::sim {
+namespace {
+
+bool AreEqual(const StateMachine& a, const StateMachine& b) {
+  if (a.mode().mode == Mode::kStrong) return a.digest() == b.digest();
+  return a.merged() == b.merged() && a.row_digest() == b.row_digest();
+}
+
+}  // namespace
 
 const Raft* Revival::LeaderOf(GroupId group) const {
   const Raft* leader = nullptr;
@@ -31,9 +39,9 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
     if (raft == nullptr) return describe(" does not run it");
     if (raft->is_recovering()) return describe(" is still recovering");
     if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
-    if (group == kSystemGroup || leader.mode().mode != Mode::kStrong) continue;
+    if (group == kSystemGroup) continue;
     const StateMachine* const state = At(node).host()->machine(group);
-    if (state == nullptr || leaders_state == nullptr || state->digest() != leaders_state->digest())
+    if (state == nullptr || leaders_state == nullptr || !AreEqual(*state, *leaders_state))
       return describe(" has another state than its leader");
   }
   return std::nullopt;
