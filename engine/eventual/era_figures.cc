@@ -9,10 +9,9 @@
 namespace quorate {
 namespace {
 
-// A vector whose table is unknown here may hold any sealed log that it does not list.
-bool MayHoldSealed(const VersionVector& reported, WriterId writer) {
-  const Index table = reported.sealed() ? reported.sealed()->index : Index();
-  return reported.seal() != table && reported.Of(writer) == reported.SealedEndOf(writer).seq;
+// Otherwise the vector may hold any sealed log, whatever it lists.
+bool IsTableKnown(const VersionVector& reported) {
+  return reported.seal() == (reported.sealed() ? reported.sealed()->index : Index());
 }
 
 // That peer's reports then say nothing of the log, for itself or for other members. Only a log with a successor is sealed.
@@ -22,7 +21,8 @@ bool IsSealedAtPeer(const EraCore& core, WriterId writer) {
     const auto succeeds = [&](const OriginAt& at) {
       return at.origin.origin == writer.origin && at.origin > writer;
     };
-    return have.seal() > core.logs.have().seal() && MayHoldSealed(have, writer) &&
+    return have.seal() > core.logs.have().seal() &&
+           have.Of(writer) == have.SealedEndOf(writer).seq &&
            (std::ranges::any_of(have.origins(), succeeds) ||
             std::ranges::any_of(core.logs.have().origins(), succeeds));
   });
@@ -45,12 +45,12 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
     if (core.logs.all().contains(origin)) lag.bytes += core.logs.at(origin).BytesAfter(upto);
   }
   // Of a sealed log only the end is known, so its time counts from the last entry.
-  if (reported.seal() >= known.seal() || !known.sealed() || !core.lag.HasHeard(member)) return lag;
+  if (reported.seal() >= known.seal() || !known.sealed() || !IsTableKnown(reported) ||
+      !core.lag.HasHeard(member))
+    return lag;
   for (const OriginEnd& end : known.sealed()->ends.ends()) {
     const OriginSeq held = reported.Of(end.origin);
-    if (held >= end.place.seq || known.Of(end.origin) != end.place.seq ||
-        MayHoldSealed(reported, end.origin))
-      continue;
+    if (held >= end.place.seq || known.Of(end.origin) != end.place.seq) continue;
     lag.entries += end.place.seq.value() - held.value();
     lag.time = std::max(lag.time, Duration{date.ns - DateOf(end.place.stamp).ns});
   }
