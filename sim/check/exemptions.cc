@@ -81,7 +81,7 @@ constexpr Exemption kExemptions[] = {
      "This takes the node's word, because the timer runs on its view of the leader."},
     {kRule, "readable-entries", "a damaged segment file", "REPAIR-2",
      "The real recovery says which entries are readable. STORE-2 checks the recovered rows."},
-    {kRule, "no-revival", "runs with damage, old origin logs or a lying sync; new members", "OLD-7",
+    {kRule, "no-revival", "runs with damage or a lying sync; new members", "OLD-7",
      "Each can stop a namespace by itself, and no node believes a member without the cluster's "
      "ID."},
     {kRule, "unrecorded-writes", "runs in which programs write", "LIN-4 LIN-5 CONN-*",
