@@ -42,6 +42,8 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
     entries = entries.subspan((commit_ - request.prev.index).value());
     first = Next(commit_);
   } else if (!log_.Holds(request.prev)) {
+    // The leader would go back, and at once send the contradicting entries again.
+    if (has_lost_branch_ && needs_state_) return context.out.Drop(DropReason::kMalformed);
     const EntryId hint =
         log_.Agreement(request.prev.index > log_.last().index
                            ? EntryId{log_.last().index, request.prev.term}

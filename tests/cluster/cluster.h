@@ -237,6 +237,8 @@ class Cluster {
       Cut(other, id);
     }
   }
+  // After an unnoticed restore, Raft promises nothing.
+  void AllowSplitLogs() { allows_split_logs_ = true; }
   void Heal() { cut_.clear(); }
   // Replaces the connection between two nodes.
   void Link(NodeId a, NodeId b) {
@@ -399,6 +401,7 @@ class Cluster {
     }
   }
   void Check(NodeId id, GroupId group, const Raft& raft) {
+    if (allows_split_logs_) return;
     if (raft.leads()) {
       const auto [at, fresh] = leaders_.try_emplace({group, raft.term()}, id);
       INVARIANT(at->second == id);
@@ -435,6 +438,7 @@ class Cluster {
   std::map<std::pair<GroupId, Index>, Digest> digests_;
   std::uint64_t sessions_made_ = 0;
   std::uint32_t boots_ = 0;
+  bool allows_split_logs_ = false;
   RequestId last_request_;
   Now now_{.mono = {1'000'000'000}, .wall = {1'700'000'000'000'000'000}};
 };

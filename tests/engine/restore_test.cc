@@ -321,6 +321,7 @@ TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
       nodes.Run(Milliseconds(300));
     }
     cluster.Write(kB, "apart");
+    nodes.AllowSplitLogs();
     nodes.RestoreDisk(kC, copy);
     nodes.Heal();
     nodes.Isolate(kB);
