@@ -270,12 +270,21 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
     for (const Write& other : writes) {
       if (other.dot.origin == dot.origin && other.dot.seq < dot.seq) last_own = &other;
     }
+    // A restored node's write comes back if the later one was removed before it was covered.
+    const std::vector<Index> removed =
+        group.restored.empty() ? std::vector<Index>() : group.coverage.RemovedAt(key, writes);
+    const auto hides = [&removed, first = writes.data()](const Write* later, const Write& other) {
+      if (later == nullptr || !other.IsBefore(*later)) return false;
+      if (removed.empty()) return true;
+      const Index later_at = removed[static_cast<std::size_t>(later - first)];
+      const Index other_at = removed[static_cast<std::size_t>(&other - first)];
+      return later_at == Index() || (other_at != Index() && other_at <= later_at);
+    };
     about.before.clear();
     for (const Write& other : writes) {
       const bool fits = !is_written || other.version == found;
-      const bool is_outdated =
-          refreshed.contains(key) && floor != nullptr && other.IsBefore(*floor);
-      const bool is_overwritten = !is_written && last_own != nullptr && other.IsBefore(*last_own);
+      const bool is_outdated = refreshed.contains(key) && hides(floor, other);
+      const bool is_overwritten = !is_written && hides(last_own, other);
       if (other.dot == dot || !fits || is_outdated || is_overwritten) continue;
       about.before.push_back(
           other.value ? std::optional(ModelRow{*other.value, other.version, other.expiry_ms})
