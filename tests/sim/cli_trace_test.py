@@ -37,7 +37,7 @@ class TraceTest(unittest.TestCase):
         strong = self.trace({'operations': operations})
         self.assertRegex(strong, r"with sys entry \d+: create 'carts'")
         self.assertRegex(strong, r'with g1 entry \d+: txn \(put key="k" value="v"\)')
-        self.assertIn('with g1 entry 1:1: put "k" "v"', self.trace({'operations': operations}, 'eventual'))
+        self.assertRegex(self.trace({'operations': operations}, 'eventual'), r'with g1 entry 1\.\d+:1: put "k" "v"')
 
     def test_a_script_may_send_encoded_transactions(self) -> None:
         request = {'client': 0, 'node': 1}

@@ -128,7 +128,7 @@ TEST(Restores, TheNewLogIsNoCopyOfTheOldOne) {
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     const RunResult result = RunOnce(scenario, Draw(scenario, seed), seed, {});
     EXPECT_EQ(ViolationOf(result), "");
-    if (result.excuse.find("no copy is left") != std::string::npos) ++lost;
+    if (result.excuse.find("no intact copy is left") != std::string::npos) ++lost;
   }
   EXPECT_GT(lost, 0);
 }
