@@ -9,23 +9,19 @@
 namespace quorate {
 namespace {
 
+// A peer with a later seal that omits the log may have sealed it. Its reports then say nothing of it, also for other members.
+bool MayBeSealedAtPeer(const EraCore& core, WriterId writer) {
+  return writer != core.logs.own() &&
+         std::ranges::any_of(core.reports.peers(), [&](const PeerReport& peer) {
+           const VersionVector& have = peer.last.have;
+           return have.seal() > core.logs.have().seal() &&
+                  have.Of(writer) == have.SealedEndOf(writer).seq;
+         });
+}
+
 // Otherwise the vector may hold any sealed log, whatever it lists.
 bool IsTableKnown(const VersionVector& reported) {
   return reported.seal() == (reported.sealed() ? reported.sealed()->index : Index());
-}
-
-// That peer's reports then say nothing of the log, for itself or for other members. Only a log with a successor is sealed.
-bool IsSealedAtPeer(const EraCore& core, WriterId writer) {
-  return std::ranges::any_of(core.reports.peers(), [&](const PeerReport& peer) {
-    const VersionVector& have = peer.last.have;
-    const auto succeeds = [&](const OriginAt& at) {
-      return at.origin.origin == writer.origin && at.origin > writer;
-    };
-    return have.seal() > core.logs.have().seal() &&
-           have.Of(writer) == have.SealedEndOf(writer).seq &&
-           (std::ranges::any_of(have.origins(), succeeds) ||
-            std::ranges::any_of(core.logs.have().origins(), succeeds));
-  });
 }
 
 MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& reported,
@@ -38,7 +34,7 @@ MemberLag LagOfMember(const EraCore& core, NodeId member, const VersionVector& r
                             : core.lag.Held(member, {origin, reported.Of(origin)});
     // Peers relay nothing about the sealed part of a log that has continued.
     const OriginSeq upto = held.value_or(known.SealedEndOf(origin).seq);
-    if (upto >= last || IsSealedAtPeer(core, origin)) continue;
+    if (upto >= last || MayBeSealedAtPeer(core, origin)) continue;
     lag.entries += last.value() - upto.value();
     if (const std::optional<Stamp> oldest = core.lag.OldestMissing(member, origin, held))
       lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});

@@ -56,6 +56,7 @@ class LagCheck::Ledger {
     VersionVector written = {};  // ever, so it holds no more
     // In this boot:
     std::map<WriterId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
+    Index latest_seal = {};                                             // in a report
     NodeSet listens_to = {};
     Holdings heard = {};
     std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
@@ -147,6 +148,7 @@ class LagCheck::Ledger {
         owed->second.erase(from);
     }
     Member& member = era.members[node];
+    member.latest_seal = std::max(member.latest_seal, message.have.seal());
     if (!Contains(member.listens_to, from)) return;
     // A fenced node ignores the reports of absentees.
     if (mode.fence != Index() && Contains(mode.absent, from)) return member.heard[from].Meet(have);
@@ -158,9 +160,11 @@ class LagCheck::Ledger {
     }
   }
 
-  static Bounds BoundsOf(Truth& era, NodeId node, NodeId member, WallTime date,
-                         const VersionVector& sealed) {
-    Member& observer = era.members[node];
+  static Bounds BoundsOf(Truth& era, const Replica& replica, Index applied, NodeId member,
+                         WallTime date, const VersionVector& sealed) {
+    Member& observer = era.members[replica.self()];
+    // Until it has applied a peer's seal, it cannot tell which logs that peer's reports leave out.
+    const bool knows_seals = observer.latest_seal <= applied;
     Bounds bounds;
     for (const auto& one : era.stamps) {
       const auto age_after = [&](OriginSeq seq) {
@@ -169,7 +173,8 @@ class LagCheck::Ledger {
       const auto [first, last] = observer.appended[one.first];
       const OriginSeq held = era.members[member].written.Of(one.first);
       // Of a sealed log, a node keeps only the end, and reports name neither.
-      if (held < last && sealed.Of(one.first) == OriginSeq()) {
+      if (held < last && sealed.Of(one.first) == OriginSeq() &&
+          (knows_seals || one.first == replica.writer())) {
         bounds.min_entries += last.value() - held.value();
         const OriginSeq before = std::max(held, OriginSeq(first.value() - 1));
         bounds.min_time = std::max(bounds.min_time, age_after(before));
@@ -207,7 +212,7 @@ class LagCheck::Ledger {
     Duration silence{};
     for (const MemberLag& lag : figures.members) {
       const Bounds bounds =
-          BoundsOf(era, replica.self(), lag.member, replica.clock().DateAt(now), sealed);
+          BoundsOf(era, replica, raft.applied(), lag.member, replica.clock().DateAt(now), sealed);
       expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
              lag.member);
       expect(lag.time.ns, bounds.min_time.ns, bounds.max_time.ns, " ns of lag for ", lag.member);
