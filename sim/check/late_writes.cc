@@ -49,6 +49,7 @@ void LateWriteCheck::OnRestored(NodeId node, GroupId group,
                                 const std::vector<RecoveredOrigin>& logs,
                                 const ReferenceModel* model) {
   restored_.insert(node);
+  std::erase_if(trimmed_, [node](const auto& one) { return std::get<NodeId>(one.first) == node; });
   restored_groups_.insert(group);
   fallback_.OnRestored(node, group, logs);
   if (model != nullptr) OnCommitted(group, *model);
@@ -134,6 +135,9 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
   if (restored_.contains(node) && !group->model->late().Remembers(era.era)) return;
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
+    // The node may have lost its state since it trimmed the entry.
+    const auto trimmed = trimmed_.find({node, era, owed.dot.origin});
+    if (trimmed != trimmed_.end() && owed.dot.seq <= trimmed->second) continue;
     const std::optional<Index> verdict = VerdictOf(era, owed);
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
@@ -152,6 +156,8 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
     if (trim->skips) return;
     CheckReleased(node, {trim->group, trim->era}, OriginAt{trim->origin, trim->upto.seq},
                   flushed(trim->group), "trims its log");
+    if (eras_.HasFallback({trim->group, trim->era}))
+      trimmed_[{node, {trim->group, trim->era}, trim->origin}] = trim->upto.seq;
   } else if (const auto* const log = std::get_if<DeleteOrigin>(&record)) {
     CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, OriginSeq(~std::uint64_t{0})},
                   flushed(log->group), "deletes its log");

@@ -81,6 +81,7 @@ class LateWriteCheck {
   std::map<GroupId, Group> groups_;
   std::set<NodeId> wiped_;
   std::set<NodeId> damaged_;
+  std::map<std::tuple<NodeId, EraId, WriterId>, OriginSeq> trimmed_;
   std::set<NodeId> restored_;
   std::set<GroupId> restored_groups_;
 };
