@@ -141,7 +141,10 @@ void Invariants::OnDiskRestored(NodeId id) {
   parts_->expiry.OnRestored(id);
 }
 
-void Invariants::OnOriginsRestored(NodeId id) { parts_->standings.OnWiped(id); }
+void Invariants::OnOriginsRestored(NodeId id) {
+  parts_->standings.OnWiped(id);
+  parts_->expiry.OnRestored(id);
+}
 
 void Invariants::OnDurable(NodeId id, PersistSeq upto) {
   parts_->OnDurable(parts_->At(id), upto);
