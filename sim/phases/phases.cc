@@ -231,12 +231,13 @@ bool Phases::LeaveOutLostGroups() {
 }
 
 std::optional<std::string> Phases::MissingSeal() const {
+  const auto is_down = [this](const PeerReport& peer) { return !At(peer.node).serving(); };
   for (const GroupId group : Groups()) {
     for (const NodeId node : core_) {
       const Era* const era = At(node).serving() ? At(node).replica()->era(group) : nullptr;
       // Without one of the members, old logs may have to wait.
       if (era == nullptr || !shared_.members.IsSureMember(group, node) ||
-          !era->reports().AreAllUp())
+          !era->reports().AreAllUp() || std::ranges::any_of(era->reports().peers(), is_down))
         continue;
       const auto& listed = era->logs().have().origins();
       const auto origin_of = [](const OriginAt& at) { return at.origin.origin; };
