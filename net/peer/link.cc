@@ -136,7 +136,11 @@ std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
     return RejectReason::kOtherProtocol;
   const std::optional<RejectReason> past = IsPast(hello);
-  if (past && !(past == RejectReason::kOtherDisk && AllowsRecovery(hello))) return past;
+  // A new member learns the cluster's ID over this link. The peer refuses it until its recovery is durable.
+  const bool is_joining = cluster_id_ == ClusterId() && hello.cluster_id != ClusterId() &&
+                          hello.protocol >= kProtocolWithWatermarks;
+  if (past && !(past == RejectReason::kOtherDisk && (AllowsRecovery(hello) || is_joining)))
+    return past;
   if (!hello.seen.has_value()) return std::nullopt;
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;
   const bool was_resumed = hello.heard.boot == conn_.boot && hello.heard.writes > announced_ &&

@@ -152,6 +152,18 @@ TEST_F(OldDiskLink, ACopyYieldsToAnOriginalThatStaysConnected) {
   EXPECT_TRUE(node_.is_disk_outdated());
 }
 
+TEST_F(OldDiskLink, AWaitingNewMemberAcceptsARestoredNodeOnceThatIsRecovering) {
+  const Lives met = peer_.TakeLives(kStart).value();
+  peer_ = Boot(kPeer, 2, {.met = met}, kClusterVersion1);
+  peer_.SetCluster(kClusterVersion1, ClusterId());
+  BootNode(30, {At(10, 50)});
+  EXPECT_FALSE(IsUp());
+  node_.SetDisk(PersistSeq(2), true);
+  Meet();
+  EXPECT_TRUE(IsUp());
+  EXPECT_FALSE(node_.is_disk_outdated());
+}
+
 TEST_F(OldDiskLink, BelowVersion7AnEarlierBootStillStopsTheNode) {
   peer_ = Boot(kPeer, 2, {.met = peer_.TakeLives(kStart).value()}, kClusterVersion6);
   node_ = Boot(kNode, 30, {.last_boot = BootNumber(10)}, kClusterVersion6);
