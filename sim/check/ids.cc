@@ -379,7 +379,7 @@ constexpr CheckRow kCheckRows[] = {
      "read rests on reports that were requested after it arrived"},
     {Check::kSealRules, "STEP-7",
      "from cluster version 7 on, a boot writes only to its own log, only superseded logs are "
-     "sealed, and only covered entries are compacted"},
+     "sealed, only covered entries are compacted, and only a restore has all logs merged again"},
     {Check::kRepairRules, "STEP-8",
      "replies to a repair are true, a node gives up an entry only on the replies of enough "
      "members, and a rebuild destroys nothing before it has succeeded"},
