@@ -1,8 +1,8 @@
 #include "engine/request/fallback.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
-#include <ranges>
 #include <string>
 #include <utility>
 
@@ -28,11 +28,21 @@ LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
   return {raft.group(), raft.mode().era, view.writer()};
 }
 
+// clang 14 cannot compile libstdc++ 12's `std::ranges::subrange`.
+struct LateLogRange {
+  using Iterator = std::map<LateLogId, LateLog>::const_iterator;
+  Iterator begin() const { return first; }
+  Iterator end() const { return last; }
+
+  Iterator first;
+  Iterator last;
+};
+
 // The logs of this era that the boots of this node have written, oldest first.
-auto OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
+LateLogRange OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
   const OriginId origin = current.origin.origin;
-  return std::ranges::subrange(late.logs().lower_bound({current.group, current.era, origin}),
-                               late.logs().upper_bound(current));
+  return {late.logs().lower_bound({current.group, current.era, origin}),
+          late.logs().upper_bound(current)};
 }
 
 // An eventual era only lists them, and must serve without a quorum. During a replay, their era may be yet to come.
@@ -197,7 +207,7 @@ void Fallback::FollowLog(ReplicaContext& context, const Raft& raft, Group& group
       std::ranges::find_if(logs, [](const auto& one) { return one.second.pending() > 0; });
   if (pending == logs.end()) return overlay.DropTo(overlay.last());
   overlay.DropTo({pending->first.origin, pending->second.decided.seq});
-  for (const auto& [log_id, own] : std::ranges::subrange(pending, logs.end())) {
+  for (const auto& [log_id, own] : LateLogRange{pending, logs.end()}) {
     if (own.pending() == 0 || overlay.last() >= OriginAt{log_id.origin, own.log.durable()})
       continue;
     const OriginSeq after =
