@@ -79,6 +79,8 @@ constexpr Exemption kExemptions[] = {
      "This takes the node's word. OLD-6, REPAIR-1 and LIVE-3 bound it after the healing."},
     {kRule, "reported-fallback", "a node that may fall back", "READY-1",
      "This takes the node's word, because the timer runs on its view of the leader."},
+    {kRule, "pending-seal", "sealed logs, until a node and the member have applied the seal",
+     "LAG-1", "A report leaves out sealed logs, and only the same seal says which those are."},
     {kRule, "readable-entries", "a damaged segment file", "REPAIR-2",
      "The real recovery says which entries are readable. STORE-2 checks the recovered rows."},
     {kRule, "no-revival", "runs with damage or a lying sync; new members", "OLD-7",

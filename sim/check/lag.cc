@@ -56,7 +56,8 @@ class LagCheck::Ledger {
     VersionVector written = {};  // ever, so it holds no more
     // In this boot:
     std::map<WriterId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
-    Index latest_seal = {};                                             // in a report
+    std::map<NodeId, Index> seals = {};  // in each peer's last report
+    Index latest_seal = {};              // in any
     NodeSet listens_to = {};
     Holdings heard = {};
     std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
@@ -148,6 +149,7 @@ class LagCheck::Ledger {
         owed->second.erase(from);
     }
     Member& member = era.members[node];
+    member.seals[from] = message.have.seal();
     member.latest_seal = std::max(member.latest_seal, message.have.seal());
     if (!Contains(member.listens_to, from)) return;
     // A fenced node ignores the reports of absentees.
@@ -160,11 +162,16 @@ class LagCheck::Ledger {
     }
   }
 
-  static Bounds BoundsOf(Truth& era, const Replica& replica, Index applied, NodeId member,
-                         WallTime date, const VersionVector& sealed) {
+  // What an observer can know of the sealed logs when it measures the lag of one member.
+  struct SealView {
+    const VersionVector& sealed;  // by any committed entry
+    bool has_applied_reported;    // otherwise it cannot tell which logs a report leaves out
+    bool is_shared;               // it and the member's last report have the latest seal
+  };
+
+  static Bounds BoundsOf(Truth& era, const Replica& replica, NodeId member, WallTime date,
+                         const SealView& view) {
     Member& observer = era.members[replica.self()];
-    // Until it has applied a peer's seal, it cannot tell which logs that peer's reports leave out.
-    const bool knows_seals = observer.latest_seal <= applied;
     Bounds bounds;
     for (const auto& one : era.stamps) {
       const auto age_after = [&](OriginSeq seq) {
@@ -173,15 +180,17 @@ class LagCheck::Ledger {
       const auto [first, last] = observer.appended[one.first];
       const OriginSeq held = era.members[member].written.Of(one.first);
       // Of a sealed log, a node keeps only the end, and reports name neither.
-      if (held < last && sealed.Of(one.first) == OriginSeq() &&
-          (knows_seals || one.first == replica.writer())) {
+      const bool is_sealed = view.sealed.Of(one.first) != OriginSeq();
+      if (held < last && !is_sealed &&
+          (view.has_applied_reported || one.first == replica.writer())) {
         bounds.min_entries += last.value() - held.value();
         const OriginSeq before = std::max(held, OriginSeq(first.value() - 1));
         bounds.min_time = std::max(bounds.min_time, age_after(before));
       }
       const auto news = observer.heard.find(member);
-      const OriginSeq heard =
-          news == observer.heard.end() ? OriginSeq() : news->second.Of(one.first);
+      const OriginSeq heard = news == observer.heard.end() || (is_sealed && !view.is_shared)
+                                  ? OriginSeq()
+                                  : news->second.Of(one.first);
       if (heard.value() >= one.second.size()) continue;
       bounds.max_entries += one.second.size() - heard.value();
       // A timestamp that the node has not seen in this boot is a peer's, of some earlier moment.
@@ -208,11 +217,16 @@ class LagCheck::Ledger {
       });
     };
     Process& process = processes_[replica.self()];
+    Member& observer = era.members[replica.self()];
     Duration worst{};
     Duration silence{};
     for (const MemberLag& lag : figures.members) {
-      const Bounds bounds =
-          BoundsOf(era, replica, raft.applied(), lag.member, replica.clock().DateAt(now), sealed);
+      const Index reported =
+          lag.member == replica.self() ? raft.applied() : observer.seals[lag.member];
+      const Index common = std::min(raft.applied(), reported);
+      const SealView view{sealed, observer.latest_seal <= raft.applied(),
+                          eras.SealedAt({group, raft.mode().era}, common) == sealed};
+      const Bounds bounds = BoundsOf(era, replica, lag.member, replica.clock().DateAt(now), view);
       expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
              lag.member);
       expect(lag.time.ns, bounds.min_time.ns, bounds.max_time.ns, " ns of lag for ", lag.member);
