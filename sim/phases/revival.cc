@@ -37,6 +37,10 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
       return absl::StrCat("group ", group.value(), ": ", NodeName(node), what);
     };
     if (raft == nullptr) return describe(" does not run it");
+    // A sole voter can lead a term twice. Only later writes then reveal that the logs differ.
+    if (leader.configuration().incoming.size() == 1 && raft->log().last().term == leader.term() &&
+        raft->commit() > leader.log().last().index)
+      continue;
     if (raft->is_recovering()) return describe(" is still recovering");
     if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
     if (group == kSystemGroup) continue;
