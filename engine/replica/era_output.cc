@@ -152,8 +152,11 @@ void CountEraDrops(ReplicaContext& context, const EraOut& out) {
   for (std::uint64_t i = 0; i < out.malformed; ++i) step.out.Drop(DropReason::kMalformed);
   for (const WriterId forked : out.forked) {
     step.out.Drop(DropReason::kForked);
-    // Further writes would only add to those that an operator has to recover.
-    if (forked.origin == context.view().writer().origin && !step.is_version_stale)
+    // Further writes would only add to those that an operator has to recover. An unfinished repair of release 0.5.0 may have
+    // given this node another origin.
+    const auto& origins = context.catalogue.origins();
+    const auto origin = origins.find(forked.origin);
+    if (origin != origins.end() && origin->second.node == context.self() && !step.is_version_stale)
       step.out.events.fatal = StopReason::kForked;
   }
 }

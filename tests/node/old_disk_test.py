@@ -157,6 +157,17 @@ class OldDiskTest(ClusterCase):
                 with self.cluster.client(node, name) as client:
                     wait_until(lambda: client.rows() == dict.fromkeys(keys, 'first'), f'node {node} has all keys of {name}')
 
+    def test_an_unfinished_fork_repair_of_the_last_release_stops_its_node(self):
+        self.unpack('fork-repair.tar.xz')
+        self.cluster.start(NODE, 1, 2)
+        with contextlib.suppress(AssertionError):  # it may exit before it listens
+            self.cluster.start(NODE, 3)
+        self.assertEqual(self.cluster.processes[3].wait(60), 65)
+        self.assertIn('origin-forked', self.cluster.events(3, 'node.stopped')[-1]['why'])
+        del self.cluster.processes[3]
+        with self.cluster.client(1, 'carts') as client:
+            self.assertEqual(client.retry('GET', 'forgotten999'), b'first')
+
     def test_no_node_is_safe_to_stop_while_one_recovers(self):
         self.snapshot(3)
         self.write_until_heard(2, 3)
