@@ -1,5 +1,6 @@
 #include "sim/phases/revival.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +11,19 @@ namespace {
 bool AreEqual(const StateMachine& a, const StateMachine& b) {
   if (a.mode().mode == Mode::kStrong) return a.digest() == b.digest();
   return a.merged() == b.merged() && a.row_digest() == b.row_digest();
+}
+
+// Its disk is from before the other voters left, so it waits for nodes that no longer vote.
+bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
+  const auto raft_of = [group](const Machine& machine) {
+    return machine.serving() ? machine.replica()->group(group) : nullptr;
+  };
+  return std::ranges::any_of(machines, [&](const auto& machine) {
+    const Raft* const raft = raft_of(*machine);
+    if (raft == nullptr || raft->configuration().incoming.size() != 1) return false;
+    const Raft* const voter = raft_of(*machines[raft->configuration().incoming[0].value() - 1]);
+    return voter != nullptr && voter->is_recovering();
+  });
 }
 
 }  // namespace
@@ -67,7 +81,9 @@ std::optional<std::string> Revival::Poll() {
   if (system == nullptr) return "the system group has no leader";
   std::vector<const Raft*> leaders;
   for (const auto& one : At(system->self()).replica()->groups()) {
-    const Raft* const leader = leaders.emplace_back(LeaderOf(one.first));
+    const Raft* const leader = LeaderOf(one.first);
+    if (leader == nullptr && HasRecoveringSoleVoter(machines_, one.first)) continue;
+    leaders.push_back(leader);
     if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");
     if (std::optional<std::string> missing = FindLaggingMember(*leader)) return missing;
   }
