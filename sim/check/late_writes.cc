@@ -9,6 +9,8 @@
 namespace quorate::sim {
 namespace {
 
+constexpr OriginSeq kWholeLog(~std::uint64_t{0});
+
 std::string NameOfLate(EraId era, OriginAt dot) {
   return absl::StrCat(Show(dot), " of era ", era.era, " of g", era.group.value());
 }
@@ -137,7 +139,9 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
     // The node may have lost its state since it trimmed the entry.
     const auto trimmed = trimmed_.find({node, era, owed.dot.origin});
-    if (trimmed != trimmed_.end() && owed.dot.seq <= trimmed->second) continue;
+    if (last && last->seq == kWholeLog && trimmed != trimmed_.end() &&
+        owed.dot.seq <= trimmed->second)
+      continue;
     const std::optional<Index> verdict = VerdictOf(era, owed);
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
@@ -159,7 +163,7 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
     if (eras_.HasFallback({trim->group, trim->era}))
       trimmed_[{node, {trim->group, trim->era}, trim->origin}] = trim->upto.seq;
   } else if (const auto* const log = std::get_if<DeleteOrigin>(&record)) {
-    CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, OriginSeq(~std::uint64_t{0})},
+    CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, kWholeLog},
                   flushed(log->group), "deletes its log");
   } else if (const auto* const drop = std::get_if<DropEra>(&record)) {
     CheckReleased(node, {drop->group, drop->era}, std::nullopt, flushed(drop->group),
