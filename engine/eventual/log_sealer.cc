@@ -32,14 +32,33 @@ bool HoldsAllOfPeers(const EraCore& core) {
 
 }  // namespace
 
+WriterList SealedOnlyHere(const VersionVector& own, const VersionVector& reported) {
+  WriterList writers;
+  if (own.seal() == Index() || own.seal() != reported.seal()) return writers;
+  for (const OriginAt& at : reported.origins()) {
+    if (at.seq == own.SealedEndOf(at.origin).seq && at.seq == own.Of(at.origin))
+      writers.push_back(at.origin);
+  }
+  return writers;
+}
+
 std::optional<Release> PlanSeal(const EraContext& context, const EraCore& core) {
   const VersionVector& have = core.logs.have();
   const WriterList superseded = SupersededWriters(have);
   const std::size_t max_ends = context.options.max_sealed_ends;
   const bool is_table_full = have.sealed() && have.sealed()->ends.max_writers() > max_ends;
-  if ((superseded.empty() && !is_table_full) || !core.state.MayServe() ||
-      core.fence.phase() != SwitchFence::Phase::kOpen)
+  if (!core.state.MayServe() || core.fence.phase() != SwitchFence::Phase::kOpen)
     return std::nullopt;
+  for (const PeerReport& peer : core.reports.peers()) {
+    const WriterList unsealed = SealedOnlyHere(have, peer.last.have);
+    if (unsealed.empty()) continue;
+    const OriginEnd end{unsealed.front(), have.SealedEndOf(unsealed.front())};
+    Release again{.era = core.era, .upto = {}, .covers = true};
+    again.upto.Raise(end.origin, end.place.seq);
+    again.seals.push_back(end);
+    return again;
+  }
+  if (superseded.empty() && !is_table_full) return std::nullopt;
 
   std::optional<VersionVector> majority;
   if (superseded.size() > context.options.max_closed_logs)

@@ -13,6 +13,10 @@
 
 namespace quorate {
 
+// The logs that a peer lists although its seal has the index of this node's, which includes them. After an unnoticed restore, a
+// term can have had two leaders, and an index two entries. This node lists such logs for that peer, and a leader seals them again.
+WriterList SealedOnlyHere(const VersionVector& own, const VersionVector& reported);
+
 // nullopt: there is nothing to seal or to forget now.
 std::optional<Release> PlanSeal(const EraContext& context, const EraCore& core);
 
