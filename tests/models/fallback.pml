@@ -3,7 +3,9 @@
 Properties
   writes_kept   Every acknowledged write is decided, or is in the log of a node whose late writes are still accepted.
   decided_once  No write is decided twice.
-  strong_kept   No applied write follows a strong put or delete that its node had not shown.
+  strong_kept   No applied write follows a strong put or delete that its node had not shown, such as a lock. The exception is a plain
+                write that its own node had submitted before it.
+  own_kept      Once all is decided, a key that only one node has touched has that node's last write.
   reads_own     A node that serves shows each of its writes until it has applied the verdict.
   completes     From every state, ROUNDS rounds without faults decide all writes, empty the logs and settle all debts.
 
@@ -11,19 +13,21 @@ Bounds
   NODES     nodes that can be in fallback, at any time; the majority that commits entries is not among them
   WRITES    fallback writes, on any nodes
   COMMANDS  strong puts and deletes
+  DOUBT     1: node 0 also submits one plain put, delete or refresh, which commits at any later time, or never
   POLICIES  changes of the policy, which starts as allowed
   FAULTY    nodes that can crash, any number of times
 
 Abstractions
   Raft is one committed log, without the entries that change nothing. A proposal commits at any later time, repeatedly, or never.
   A write's number is its timestamp, and it is durable at once. A cursor is the set of decided writes.
-  Left out: several keys, expiry, range deletes, the list, writes in doubt, forks, damage and membership changes.
+  Left out: several keys, expiry, range deletes, the list, refreshes in fallback, compaction, forks, damage and membership changes.
 */
 #include "common.pml"
 
 mtype = { NO_CURSOR, NO_MARKER, BASE_MOVES_UNDER_OVERLAY, ORDERS_BY_TIMESTAMP, OVERLAY_ENDS_AT_COMMIT, TRIMS_BEFORE_FLUSH,
-          OLD_SETTLEMENT_COUNTS, DRAINS_ONLY_WHILE_ALLOWED };
-hidden byte writes_kept, decided_once, strong_kept, reads_own, completes;
+          OLD_SETTLEMENT_COUNTS, DRAINS_ONLY_WHILE_ALLOWED, NO_SUBMITTER, OVERTAKEN_COMMAND_RUNS, OUTRANKS_LATER_COMMAND,
+          RANK_NOT_INHERITED, REFRESH_CLAIMS_UNSEEN_VALUE };
+hidden byte writes_kept, decided_once, strong_kept, own_kept, reads_own, completes;
 
 typedef Entry {  /* the state after the entry */
   byte is_denied, debtors, since, decided
@@ -33,11 +37,20 @@ typedef Node {
   byte made, held;  /* its writes, and those that its log still has */
   byte settles      /* the debt that its last proposal names */
 }
-Entry entries[WRITES + COMMANDS + POLICIES * (NODES + 1) + 1];
+typedef Doubt {
+  byte phase;    /* 0: not submitted; 1: in flight; 2: in the log */
+  byte is_refresh, made;  /* the node's fallback writes at the time */
+  byte index, value                /* only for the checks: where it ran, and the last strong write before it */
+}
+Doubt doubt;
+Entry entries[WRITES + COMMANDS + DOUBT + POLICIES * (NODES + 1) + 1];
 Node node[NODES];
 byte last, writes, commands, policies, proposed;
 byte base[WRITES];
 byte key_index, key_stamp;  /* the key's rank; a strong write has no timestamp */
+byte key_node, key_after;   /* 1 + the node whose later writes inherit that rank, and its writes that came earlier */
+byte key_foreign;           /* the index of another node's value that it has only refreshed */
+byte winner;                /* only for the checks: 1 + the fallback write that the key has */
 byte shown[WRITES], strong; /* only for the checks: the index that a write's client saw, and that of the last strong write */
 hidden byte i, set, pass, is_healed;
 
@@ -47,8 +60,9 @@ hidden byte i, set, pass, is_healed;
 #define tail entries[last]
 #define IS_OPEN (!tail.is_denied || tail.debtors)
 #define REPLAYS (me.applied < me.acted)
-/* Code: Fallback::WhyNotServed, Fallback::FollowLog */
+/* Code: Fallback::WhyNotServed, FallbackLog::Follow */
 #define SERVES (!REPLAYS && !state.is_denied)
+#define FOLLOWS_OWN (key_node == n + 1 && key_foreign <= base[w] && (!HAS(key_after, w) || BUG == OUTRANKS_LATER_COMMAND))
 #define OVERLAY (me.held & ~(BUG == OVERLAY_ENDS_AT_COMMIT -> tail.decided : state.decided))
 
 /* ---- the log ---- */
@@ -62,8 +76,22 @@ inline Append() {
 /* Code: StoreWrites, LateApplier::EndEntry */
 inline Command(is_delete) {
   if :: commands < COMMANDS ->
-    commands++; Append(); strong = last; key_stamp = 0;
+    commands++; Append(); strong = last; key_stamp = 0; key_node = 0; key_after = 0; winner = 0;
     key_index = (is_delete && (!IS_OPEN || BUG == NO_MARKER) -> 0 : last)
+  :: else fi
+}
+
+/* Code: LateApplier::IsOvertaken, EncodeSubmittedRank */
+inline CommitInDoubt() {
+  if :: doubt.phase == 1 ->
+    doubt.phase = 2;
+    if :: !(tail.decided & node[0].made & ~doubt.made) || BUG == OVERTAKEN_COMMAND_RUNS ->
+      key_foreign = (doubt.is_refresh && key_node != 1 && BUG != REFRESH_CLAIMS_UNSEEN_VALUE -> (winner -> last : strong) : 0);
+      key_node = (BUG == NO_SUBMITTER -> 0 : 1); key_after = doubt.made;
+      doubt.value = (doubt.is_refresh && !winner -> strong : 0);
+      Append(); strong = last; doubt.index = last; key_index = last; key_stamp = 0; winner = 0
+    :: else -> GOAL(command_is_overtaken, true)
+    fi
   :: else fi
 }
 
@@ -81,10 +109,12 @@ inline Decide() {
     CHECK(decided_once, !HAS(tail.decided, w));
     Append(); tail.decided = tail.decided | BIT(w);
     if
-    :: (base[w] == key_index || (BUG == ORDERS_BY_TIMESTAMP && key_stamp) -> w >= key_stamp : base[w] > key_index) ->
-       CHECK(strong_kept, strong <= shown[w]);
+    :: FOLLOWS_OWN || (base[w] == key_index || (BUG == ORDERS_BY_TIMESTAMP && key_stamp) -> w >= key_stamp : base[w] > key_index) ->
+       CHECK(strong_kept, strong <= shown[w] || (strong == doubt.index && n == 0 && !HAS(doubt.made, w) && doubt.value <= shown[w]));
        GOAL(applies_after_denial, tail.is_denied && strong);
-       key_index = base[w]; key_stamp = w + 1
+       GOAL(outranks_own_command, strong > shown[w]);
+       key_index = (FOLLOWS_OWN && BUG != RANK_NOT_INHERITED -> MAX(base[w], key_index) : base[w]);
+       key_stamp = w + 1; key_node = n + 1; key_after = 0; key_foreign = 0; winner = w + 1
     :: else -> GOAL(loses_to_other_node, key_stamp && !HAS(me.made, key_stamp - 1))
     fi
   :: else fi
@@ -102,7 +132,14 @@ inline Settled() {
 /* Code: Raft::OnApplied */
 inline Apply() { TRY(me.applied < last -> me.applied++) }
 
-/* Code: Fallback::Serve, FallbackOverlay::Write, LateLogs::Append */
+/* Code: SubmitterOf */
+inline Submit(refresh) {
+  if :: DOUBT && !doubt.phase && n == 0 && SERVES ->
+    doubt.phase = 1; doubt.is_refresh = refresh; doubt.made = me.made
+  :: else fi
+}
+
+/* Code: Fallback::Serve, WriteInFallback, LateLogs::Append */
 inline Write() {
   if :: writes < WRITES && SERVES ->
     base[writes] = me.applied; shown[writes] = me.applied;
@@ -150,7 +187,8 @@ inline Heal() {
     is_healed = !set && !tail.debtors && tail.decided == BIT(writes) - 1;
     TRY(is_healed -> break)
   }
-  CHECK(completes, is_healed)
+  CHECK(completes, is_healed);
+  TRY(writes && !commands && node[0].made == BIT(writes) - 1 && !HAS(doubt.made, writes - 1) -> CHECK(own_kept, winner == writes))
 }
 
 #define STEP(step) d_step { step; printf(#step); printf(" node %d, write %d; the log ends at %d\n", n, w, last) }
@@ -159,11 +197,12 @@ active proctype cluster() {
   byte n, w;  /* the step's node and write */
   do
   :: d_step { CheckState(); printf("Heal()\n"); Heal(); n = 0; w = 0 }
-  :: STEP(Command(false)) :: STEP(Command(true)) :: STEP(SetPolicy())
+  :: STEP(Command(false)) :: STEP(Command(true)) :: STEP(SetPolicy()) :: STEP(CommitInDoubt())
   :: atomic {
        select(n : 0 .. NODES - 1);
        if
        :: STEP(Apply()) :: STEP(Write()) :: STEP(Propose()) :: STEP(Trim()) :: STEP(Crash()) :: STEP(Settled())
+       :: STEP(Submit(false)) :: STEP(Submit(true))
        :: select(w : 0 .. WRITES - 1); skip; STEP(Decide())
        fi;
        n = 0; w = 0
