@@ -245,7 +245,7 @@ enum class RequestKind : std::uint8_t {
   kSetQuota,     // `payload` is an encoded SetQuota
   kInspect,      // how does the namespace stand? `payload` empty
   kConflicts,    // `payload` is an encoded ConflictQuery, and the result a ConflictReport
-  // See engine/request/fallback.h. The first two have a batch of transactions that `SuitsFallback`.
+  // See engine/request/fallback.h. The first two have a batch of transactions that are plain (kv/txn.h).
   kFallbackRead,
   kFallbackWrite,
   kStartFallback,  // with a payload it only checks; the result is one byte, a FallbackObstacle

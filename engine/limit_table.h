@@ -27,8 +27,10 @@
   LIMIT(max_stale_timers, 64, 1, 4, "Timers of finished requests that are kept, however few requests are pending.") \
   LIMIT(max_conflict_polls, 64, 1, 2, "Maximum pending listings of conflicts per node.") \
   LIMIT(max_late_drains, 2, 1, 1, "Maximum namespaces whose late writes a node sends at once.") \
-  LIMIT(late_window_writes, 512, 1, 6, "Maximum late writes in flight per namespace.") \
-  LIMIT(late_window_bytes, 1 << 20, 1, 400, "Maximum bytes of late writes in flight per namespace.") \
+  LIMIT(late_window_writes, 512, 1, 6, "Late writes in flight per namespace, over a link without delay.") \
+  LIMIT(late_window_bytes, 1 << 20, 1, 400, "Bytes of these late writes.") \
+  LIMIT(max_late_window_factor, 64, 1, 3, "Factor by which both grow with the round trip to the leader.") \
+  LIMIT(fallback_log_slack_bytes, 1 << 20, 1, 200, "Overwritten fallback writes for which a log is not compacted yet.") \
   LIMIT(max_late_page_entries, 256, 1, 4, "Maximum origin entries in one log entry of late writes.") \
   LIMIT(max_late_page_bytes, 32 << 10, 1, 400, "Maximum bytes of these origin entries; a larger single one is still sent.") \
   LIMIT(max_recovery_row_bytes, 8 << 20, 100, 0, "Memory for the rows from which damaged origin entries are recovered.") \

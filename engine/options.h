@@ -109,7 +109,7 @@ struct Options {
   // Entries that a leader keeps for a follower that lacks them. 0: derived from `log_keep`.
   std::uint64_t log_keep_lagging = 0;
   Duration rebalance_every = {};  // between two rounds of leadership transfers; 0: none
-  // Of the undecided fallback writes of all namespaces, in memory.
+  // Of the keys with undecided fallback writes and their last values, in the memory of all namespaces.
   std::size_t max_fallback_bytes = std::size_t{64} << 20;
   QUORATE_NODE_LIMITS(QUORATE_DECLARE_LIMIT)
 

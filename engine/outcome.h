@@ -34,7 +34,7 @@ enum class Refusal : std::uint8_t {
   kOverQuota,  // of an eventual namespace: it may not grow so far (of a strong one the reply says so)
   kRemoved,    // this node was removed from the cluster
   kQuorumAtRisk,  // the membership change would leave no working majority
-  kNeedsQuorum,   // this node is in fallback, which serves only key reads, plain puts and deletes
+  kNeedsQuorum,   // this node is in fallback, which serves only plain transactions (kv/txn.h)
   kFallbackFull,  // this node holds `Options::max_fallback_bytes` of undecided fallback writes
   kLatePending,   // late writes that the request must see are not decided yet
 };

@@ -32,6 +32,7 @@ Options EngineOptions(const Settings& settings) {
   options.max_cluster_version =
       ClusterVersion(static_cast<std::uint32_t>(settings.max_cluster_version));
   options.log_budget_bytes = settings.log_budget_mb << 20;
+  options.max_fallback_bytes = settings.fallback_memory_mb << 20;
   options.log_cache_budget_bytes = settings.log_cache_mb << 20;
   if (settings.balance_leaders) options.rebalance_every = kRebalanceEvery;
   // Nodes must not stand for election at the same moment.

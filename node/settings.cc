@@ -159,6 +159,10 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.log_budget_mb); }},
     {"log_cache_mb", "size in MiB of the cache of log entries, for all namespaces together",
      [](Settings& s) { return Place(&s.log_cache_mb); }},
+    {"fallback_memory_mb",
+     "size in MiB of the keys that this node has written in fallback, with their last values, for "
+     "all namespaces together",
+     [](Settings& s) { return Place(&s.fallback_memory_mb); }},
     {"balance_leaders",
      "transfer leaderships when this node leads at least three namespaces of a mode more than "
      "another member",
@@ -632,6 +636,9 @@ absl::Status Check(const Settings& settings) {
     return WrongValue(absl::StrCat("log_budget_mb: expected a number from 1 to ", kMostBufferMb));
   if (settings.log_cache_mb < 1 || settings.log_cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("log_cache_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.fallback_memory_mb < 1 || settings.fallback_memory_mb > kMostBufferMb)
+    return WrongValue(
+        absl::StrCat("fallback_memory_mb: expected a number from 1 to ", kMostBufferMb));
   if (settings.scrub_rate_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("scrub_rate_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.script_timeout < Milliseconds(1) || settings.script_timeout > Seconds(60))

@@ -40,6 +40,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t map_buffer_mb = 64;
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
+  std::uint64_t fallback_memory_mb = Options().max_fallback_bytes >> 20;
   bool balance_leaders = true;
   std::string map_compression = "auto";
   Duration slow_request = Milliseconds(500);  // 0: none is logged

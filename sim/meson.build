@@ -92,6 +92,7 @@ sim_batches = {
     'check/membership.cc',
     'check/rebalancing.cc',
     'check/messages.cc',
+    'check/own_writes.cc',
     'check/procedures.cc',
     'check/request_results.cc',
     'check/resources.cc',

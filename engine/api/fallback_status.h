@@ -7,8 +7,8 @@ namespace quorate {
 // What happens to the requests of connections that are not pinned to a mode.
 enum class FallbackPhase : std::uint8_t {
   kOff,       // they take the usual path
-  kActive,    // this node serves key reads, plain puts and deletes by itself, and refuses the rest
-  kDraining,  // they wait until this node's fallback writes are decided
+  kActive,    // this node serves plain reads and writes of keys by itself, and refuses the rest
+  kDraining,  // they wait until this node's fallback writes of their keys are decided
   kBlocked,   // refused: there are such writes, no quorum, and an obstacle
 };
 

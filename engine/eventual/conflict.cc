@@ -11,6 +11,8 @@
 namespace quorate {
 namespace {
 
+constexpr std::uint8_t kReasonOfRefresh = 64;
+
 void WriteOptionalBytes(const std::optional<std::string>& bytes, FieldEncoder& fields) {
   fields.Write(bytes.has_value());
   if (bytes) fields.out.Bytes(*bytes);
@@ -29,6 +31,17 @@ const char* NameOf(LateReason reason) {
                                  "eventual", "unordered", "displaced"};
   static_assert(kNames.size() == static_cast<std::size_t>(LastOf(LateReason())) + 1);
   return kNames[static_cast<std::size_t>(reason)];
+}
+
+std::uint8_t EncodeLateReason(const Conflict& record) {
+  return static_cast<std::uint8_t>(static_cast<std::uint8_t>(record.late) |
+                                   (record.is_refresh ? kReasonOfRefresh : 0));
+}
+
+bool DecodeLateReason(std::uint8_t byte, Conflict& record) {
+  record.is_refresh = (byte & kReasonOfRefresh) != 0;
+  record.late = static_cast<LateReason>(byte & ~kReasonOfRefresh);
+  return record.late <= LastOf(record.late);
 }
 
 std::string Conflict::Position() const { return TombstoneKey(loser.version, key); }
@@ -98,7 +111,7 @@ std::string Encode(const ConflictReport& report) {
       out.U32(write->node.value());
     }
     WriteOptionalBytes(record.value, fields);
-    fields.Write(record.late);
+    out.U8(EncodeLateReason(record));
     fields.Write(record.winner.is_strong);
     fields.Write(record.expiry_ms);
   }
@@ -130,7 +143,7 @@ std::optional<ConflictReport> DecodeConflictReport(std::string_view bytes) {
       write->node = NodeId(in.U32());
     }
     ReadOptionalBytes(fields, record.value);
-    fields.Read(record.late);
+    if (!DecodeLateReason(in.U8(), record)) in.Fail();
     fields.Read(record.winner.is_strong);
     fields.Read(record.expiry_ms);
   }

@@ -22,7 +22,7 @@ enum class LateReason : std::uint8_t {
   kNotLate,     // it is a conflict of an eventual era
   kOutranked,   // by a write of its key
   kBelowFloor,  // its key may have been deleted
-  kExpired,     // a refresh of a value that is gone
+  kExpired,     // a refresh of a value that is gone, below cluster version 7
   kEventual,    // it arrived in an eventual era
   kUnordered,   // its era was not open, or its base is not in the log
   kDisplaced,   // a late write has replaced it without having seen it
@@ -46,10 +46,15 @@ struct Conflict {
   // In the late list, a put always has its value. Only kOutranked and kDisplaced have a winner.
   LateReason late = LateReason::kNotLate;
   std::uint64_t expiry_ms = 0;  // of a late record's value, in cluster time
+  bool is_refresh = false;      // of a late record: it changed only the expiry time
   friend bool operator==(const Conflict&, const Conflict&) = default;
 
   std::string Position() const;
 };
+
+// One byte holds a record's reason and, from cluster version 7 on, `is_refresh`.
+std::uint8_t EncodeLateReason(const Conflict& record);
+bool DecodeLateReason(std::uint8_t byte, Conflict& record);
 
 struct ConflictQuery {
   std::string from = {};   // a position

@@ -394,7 +394,7 @@ constexpr AlarmRow kAlarmRows[] = {
      "restore the quorum, and keep this node's disk: it has the only copy of its writes"},
 
     {"fallback_filling", kOnlyWarns, FindFillingFallback,
-     "restore the quorum before this node refuses writes, or move clients to another node"},
+     "restore the quorum before this node refuses writes, or raise fallback_memory_mb"},
 
     {"late_writes_owed", kOnlyWarns, FindOwedWrites,
      "reconnect that member, or remove it with --lost if its disk is permanently lost"},

@@ -6,6 +6,7 @@
 //   commands. A command is of one strong era: a copy that comes in a later one changes nothing.
 //   That of a named session (session_table.h) says after the era what was committed when its node took it.
 //   An entry of kind kSizedCommand has the size limits of the accepting node in front of the envelope.
+//   A submitter (late/submitter.h) precedes the command if the era has `kEnvelopeHasSubmitter` added.
 // Stored: do not change the layouts.
 #pragma once
 #include <optional>
@@ -14,6 +15,7 @@
 
 #include "engine/base/bytes.h"
 #include "engine/base/strong.h"
+#include "engine/late/submitter.h"
 #include "engine/options.h"
 #include "engine/raft/types.h"
 
@@ -23,6 +25,8 @@ namespace quorate {
 inline constexpr SessionId kFirstNamedSession{std::uint64_t{1} << 63};
 constexpr bool IsNamed(SessionId session) { return session >= kFirstNamedSession; }
 
+inline constexpr std::uint64_t kEnvelopeHasSubmitter = std::uint64_t{1} << 32;
+
 struct Envelope {
   SessionId session;
   SessionSeq seq;
@@ -30,12 +34,14 @@ struct Envelope {
   Index since;  // of a named session: every copy of this envelope stands later in the log
   std::string_view command;              // points into the bytes it was decoded from
   std::optional<SizeLimits> sizes = {};  // of a kSizedCommand
+  std::optional<Submitter> submitter = {};
 };
 
 // With `sizes` it is the payload of a kSizedCommand.
 inline std::string EncodeEnvelope(SessionId session, SessionSeq seq, std::string_view command,
                                   std::uint32_t era = 0, Index since = {},
-                                  const std::optional<SizeLimits>& sizes = {}) {
+                                  const std::optional<SizeLimits>& sizes = {},
+                                  const std::optional<Submitter>& submitter = {}) {
   std::string out;
   out.reserve(32 + command.size());
   Encoder encoder(out);
@@ -47,8 +53,12 @@ inline std::string EncodeEnvelope(SessionId session, SessionSeq seq, std::string
   }
   encoder.U64(session.value());
   encoder.U64(seq.value());
-  encoder.Varint(era);
+  encoder.Varint(submitter ? era + kEnvelopeHasSubmitter : era);
   if (IsNamed(session)) encoder.Varint(since.value());
+  if (submitter) {
+    encoder.Varint(submitter->origin.value());
+    encoder.Varint(submitter->last_fallback.value());
+  }
   encoder.Raw(command);
   return out;
 }
@@ -60,6 +70,12 @@ inline bool DecodeEnvelope(std::string_view bytes, Envelope& envelope) {
   envelope.seq = SessionSeq(decoder.U64());
   envelope.era = decoder.Varint();
   envelope.since = Index(IsNamed(envelope.session) ? decoder.Varint() : 0);
+  envelope.submitter.reset();
+  if (envelope.era / kEnvelopeHasSubmitter == 1) {
+    envelope.era -= kEnvelopeHasSubmitter;
+    envelope.submitter = {OriginId(static_cast<std::uint16_t>(decoder.Varint())),
+                          Stamp(decoder.Varint())};
+  }
   envelope.command = decoder.Rest();
   return decoder.ok();
 }

@@ -18,19 +18,22 @@ namespace quorate {
 
 struct Expire {
   std::uint64_t upto_ms = 0;
+  // The removed rows leave expiry markers, not delete markers (late/table.h). Needs cluster version 7.
+  bool has_expiry_markers = false;
   friend bool operator==(const Expire&, const Expire&) = default;
 };
 
 inline std::string Encode(const Expire& expire) {
   std::string out;
   Encoder(out).U64(expire.upto_ms);
+  if (expire.has_expiry_markers) Encoder(out).U8(1);
   return out;
 }
 
 inline std::optional<Expire> DecodeExpire(std::string_view bytes) {
   Decoder decoder(bytes);
-  const Expire expire{decoder.U64()};
-  if (!decoder.done()) return std::nullopt;
+  const Expire expire{decoder.U64(), decoder.left() > 0};
+  if ((expire.has_expiry_markers && decoder.U8() != 1) || !decoder.done()) return std::nullopt;
   return expire;
 }
 

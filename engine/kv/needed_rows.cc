@@ -29,7 +29,9 @@ void NeededRows::Add(const Entry& entry) {
 void NeededRows::Add(const OriginEntry& entry) {
   EventualWrites writes;
   if (!DecodeWrites(entry.payload.bytes(), writes)) return;
-  for (const EventualWrite& write : writes) replaced_.push_back(write.key);
+  // A late refresh keeps the stored value.
+  for (const EventualWrite& write : writes)
+    (write.is_refresh && !late_writes_.empty() ? read_ : replaced_).push_back(write.key);
 }
 
 void NeededRows::AddLate(std::string_view payload) {

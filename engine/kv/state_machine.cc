@@ -315,8 +315,10 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
     }
   }
   const ModeState& mode = round.meta.mode;
-  if (mode.mode != Mode::kStrong || envelope.era != mode.era) {
-    SOMETIMES(true, "mode.command_of_a_former_era");
+  const bool is_of_former_era = mode.mode != Mode::kStrong || envelope.era != mode.era;
+  if (is_of_former_era || (envelope.submitter && round.late.IsOvertaken(*envelope.submitter))) {
+    SOMETIMES(is_of_former_era, "mode.command_of_a_former_era");
+    SOMETIMES(!is_of_former_era, "fallback.command_overtaken");
     const std::string refused = ReplyWriter(ReplyStatus::kWrongEpoch, round.meta.revision).Finish();
     if (has_session)
       sessions_.Record(envelope.session, envelope.seq, index, refused, round.changes);
@@ -333,7 +335,8 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
   const KvLimits limits = LimitsFor(envelope, limits_);
   absl::StatusOr<std::string> reply =
       batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
-                         round.recorder, round.collected, claims_)
+                         round.recorder, round.collected, claims_,
+                         round.late.OnCommand(envelope.submitter))
             : Execute(round.command, version, limits, round.rows, round.meta);
   if (!reply.ok()) return reply.status();
   if (has_session && batch && reply->size() > limits.max_recorded_results()) {
@@ -517,6 +520,7 @@ absl::Status StateMachine::StripValues(const Entry& entry, Round& round) {
 absl::Status StateMachine::DropOver(const Entry& entry, Round& round) {
   const std::optional<Expire> expire = DecodeExpire(entry.payload.bytes());
   if (!expire || round.meta.mode.mode != Mode::kStrong) return absl::OkStatus();
+  round.late.OnExpire(expire->has_expiry_markers);
   if (round.meta.history) return DropOverWithEvents(expire->upto_ms, round);
   const auto news = round.rows.OverWithin(round.meta.expired_before, expire->upto_ms, 1);
   if (!news.ok()) return news.status();

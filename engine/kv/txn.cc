@@ -324,6 +324,29 @@ TxnSummary Summarize(const Txn& txn) {
   return summary;
 }
 
+// A write that also reads, such as GETSET, can build a lock. So can one that keeps a TTL.
+bool IsPlain(const Txn& txn) {
+  std::size_t gets = 0;
+  std::size_t writes = 0;
+  std::size_t refreshes = 0;
+  for (const TxnOp& op : txn.then) {
+    const auto* const put = std::get_if<PutOp>(&op);
+    const auto* const expire = std::get_if<ExpireOp>(&op);
+    if (std::holds_alternative<GetOp>(op)) {
+      ++gets;
+    } else if (std::holds_alternative<DeleteOp>(op) ||
+               (put != nullptr && put->ttl.kind != Ttl::Kind::kKeep)) {
+      ++writes;
+    } else if (expire != nullptr && expire->is_refresh()) {
+      ++refreshes;
+    } else if (!std::holds_alternative<VersionOp>(op)) {
+      return false;
+    }
+  }
+  return txn.compares.empty() && txn.otherwise.empty() &&
+         (writes + refreshes == 0 ? gets == txn.then.size() : gets == 0 || writes == 0);
+}
+
 TxnBatchWriter::TxnBatchWriter(const TxnClock& clock, std::size_t bytes) {
   constexpr std::size_t kHeadBytes = 32;
   bytes_.reserve(kEnvelopeBytes + kHeadBytes + bytes);

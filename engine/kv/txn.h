@@ -328,6 +328,8 @@ struct TxnSummary {
   }
 };
 TxnSummary Summarize(const Txn& txn);
+// Whether no lock can be built from it: it gets keys, or else puts and deletes keys whatever they hold. Either kind may also refresh keys.
+bool IsPlain(const Txn& txn);
 
 struct TxnBatch {
   TxnClock clock;

@@ -5,6 +5,7 @@
 
 #include "engine/history/evaluator.h"
 #include "engine/history/leases.h"
+#include "engine/late/table.h"
 
 namespace quorate {
 namespace {
@@ -266,19 +267,30 @@ absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const 
 
 // Returns whether a row changed.
 absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version,
-                                 history::Recorder& recorder) {
+                                 history::Recorder& recorder, const Submitter* submitter) {
   RowOverlay& rows = recorder.rows();
   bool has_changed = false;
   for (const auto& [key, write] : writes) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
-    if (!write.value()) rows.deletes().Add(key);
+    if (!write.value() && submitter != nullptr) rows.deletes().plain_keys.push_back(key);
+    if (!write.value() && submitter == nullptr) rows.deletes().Add(key);
     if (!write.value() && !(*slot)->present()) continue;
     has_changed = true;
     if (write.lease != 0) {
       SOMETIMES(true, "txn.put_with_lease");
       recorder.PutWithLease(key, **slot, {.version = version, .value = *write.value()},
                             write.lease);
+    } else if (write.value() && submitter != nullptr) {
+      const RowView last = (*slot)->header();
+      const std::string rank =
+          EncodeSubmittedRank(*submitter, version, write.is_only_expiry ? &last : nullptr);
+      rows.Store(key, **slot,
+                 {.version = version,
+                  .expiry_ms = write.expiry_ms,
+                  .flags = kRowLate,
+                  .value = *write.value(),
+                  .late_rank = rank});
     } else if (write.value()) {
       rows.Put(key, **slot, version, *write.value(), write.expiry_ms);
     } else {
@@ -289,8 +301,9 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
 }
 
 absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Recorder& recorder,
-                       RangeKeys& keys) {
+                       RangeKeys& keys, const Submitter* submitter) {
   TxnEffect& effect = run.effect();
+  if (submitter != nullptr && !IsPlain(run.next())) submitter = nullptr;
   if (const auto* const request = run.TakeHistoryRequest())
     return SetHistoryEffect(history::ApplyRequest(*request, context, recorder, keys), effect);
   RowOverlay& rows = recorder.rows();
@@ -303,7 +316,8 @@ absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Record
   if (!fits.ok()) return fits.status();
   SOMETIMES(!*fits, "txn.over_quota");
   if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
-  const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, recorder);
+  const absl::StatusOr<bool> has_changed =
+      StoreWrites(effect.writes, context.version, recorder, submitter);
   if (!has_changed.ok()) return has_changed.status();
   if (effect.deletes_range) rows.deletes().AddRange();
   if (*has_changed) meta.revision = Next(meta.revision);
@@ -323,13 +337,13 @@ absl::Status AnswerNext(BatchRun& run, const TxnContext& context, const RowOverl
 
 absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
                                        history::Recorder& recorder, RangeKeys& keys,
-                                       KeyClaims& claims) {
+                                       KeyClaims& claims, const Submitter* submitter) {
   RowOverlay& rows = recorder.rows();
   const KvMeta& meta = recorder.meta();
   BatchRun run(batch, rows, context.sizes);
   rows.Reserve(run.key_count());
   while (run.has_next()) {
-    if (absl::Status applied = ApplyNext(run, context, recorder, keys); !applied.ok())
+    if (absl::Status applied = ApplyNext(run, context, recorder, keys, submitter); !applied.ok())
       return applied;
     const TxnEffect& effect = run.effect();
     if (effect.claim != nullptr) claims.Apply(*effect.claim, context.clock.now_ms, *context.limits);

@@ -13,6 +13,7 @@
 #include "engine/kv/prepared_rows.h"
 #include "engine/kv/tombstone_runs.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/late/submitter.h"
 #include "engine/rows/overlay.h"
 
 namespace quorate {
@@ -21,10 +22,10 @@ class Recorder;
 }  // namespace history
 
 // Writes to the recorder's rows, and raises the revision once for each transaction that changes a row. A transaction that exceeds the
-// quota changes nothing.
+// quota changes nothing. Plain writes keep the `submitter`, unless it is nullptr.
 absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
                                        history::Recorder& recorder, RangeKeys& keys,
-                                       KeyClaims& claims);
+                                       KeyClaims& claims, const Submitter* submitter = nullptr);
 
 // Each transaction has the whole `reply_space`, and the batch stops early at its `QueryBudget`. kMalformed if one writes.
 // Ranges of an eventual namespace use and extend `runs`, which must be those of the same state.

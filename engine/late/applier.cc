@@ -19,10 +19,12 @@ OriginPlace PlaceAfterLate(OriginPlace place, std::span<const OriginEntry> entri
 }  // namespace
 
 struct LateApplier::Write : EventualWrite {
-  Version made;  // the version of its origin entry
+  Version made;  // the version of the origin entry that first had it
+  RowRank rank = {};
   bool is_fallback = false;
+  bool is_version7 = false;
 
-  RowRank rank() const { return is_fallback ? RowRank{replaced, made} : RankOf(made, *this); }
+  bool keeps_value() const { return is_version7 && is_fallback && is_refresh; }
 };
 
 LateApplier::LateApplier(history::Recorder& recorder, RangeKeys& keys)
@@ -71,7 +73,18 @@ void LateApplier::OnCollect(Stamp upto) {
 void LateApplier::OnRemove(std::string_view key, const RowOverlay::Slot& slot) {
   if (!was_open_ || meta_.mode.mode != Mode::kStrong) return;
   const RowView row = slot.header();
-  table_.AddMarker(key, row.tombstone() ? row : StubOf(row));
+  const RowView marker = row.tombstone() ? row : StubOf(row);
+  if (marker.is_stub() && has_expiry_markers_) return table_.AddExpiryMarker(key, marker);
+  table_.AddMarker(key, marker);
+}
+
+bool LateApplier::IsOvertaken(const Submitter& submitter) const {
+  return state_.LastDecided(meta_.mode.era, submitter.origin) > submitter.last_fallback;
+}
+
+const Submitter* LateApplier::OnCommand(const std::optional<Submitter>& submitter) {
+  submitter_ = was_open_ ? submitter : std::nullopt;
+  return submitter_ ? &*submitter_ : nullptr;
 }
 
 void LateApplier::EndEntry() {
@@ -81,7 +94,16 @@ void LateApplier::EndEntry() {
   if (deletes.has_range) RaiseFloor(version());
   for (const std::string_view key : deletes.keys)
     table_.AddMarker(key, {.version = version(), .flags = kRowTombstone, .value = {}});
+  if (submitter_ && !deletes.plain_keys.empty()) {
+    const std::string rank = EncodeSubmittedRank(*submitter_, version());
+    for (const std::string_view key : deletes.plain_keys)
+      table_.AddMarker(key, {.version = version(),
+                             .flags = kRowTombstone | kRowLate,
+                             .value = {},
+                             .late_rank = rank});
+  }
   ForgetClosedEras();
+  std::erase_if(state_.holds, [this](const CursorHold& hold) { return !state_.IsOpen(hold.era); });
   const bool is_open = state_.is_open();
   if (std::exchange(was_open_, is_open) && !is_open) table_.DropMarkers();
   deletes = {.is_recording = is_open};
@@ -209,61 +231,125 @@ LateStatus LateApplier::Run(const LateWrites& late) {
       end = PlaceAfterLate(late.follows, std::span(late.entries).first(i));
       break;
     }
-    const Version made = VersionOf(late.era, late.origin, late.entries[i].stamp);
     bool has_changed = false;
     for (const EventualWrite& write : decoded[i])
-      has_changed |= Decide({write, made, IsStrongEra(late.era)});
+      has_changed |= Decide(WriteOf(late, late.entries[i].stamp, write));
     if (has_changed) meta_.revision = Next(meta_.revision);
     recorder_.Commit();
   }
-  // A node drains its fallback logs in order, so the oldest are complete.
-  state_.SetCursor(late.era, {late.origin, end}, late.branch,
-                   IsStrongEra(late.era) ? limits_.max_fallback_cursors : 0);
+  MoveCursor(late, end);
   state_.lost += late.lost;
   return LateStatus::kDone;
 }
 
-bool LateApplier::Decide(const Write& write) {
-  const RowRank rank = write.rank();
+// A node drains its fallback logs in order, so the oldest are complete.
+void LateApplier::MoveCursor(const LateWrites& late, const OriginPlace& end) {
+  state_.SetCursor(late.era, {late.origin, end}, late.branch,
+                   IsStrongEra(late.era) ? limits_.max_fallback_cursors : 0);
+  if (late.branch != NodeId()) return;
+  const bool holds = late.complete_at > end.seq;
+  std::erase_if(state_.holds, [&](const CursorHold& hold) {
+    return hold.era == late.era && hold.writer.origin == late.origin.origin &&
+           (holds || hold.writer != late.origin || hold.seq <= end.seq);
+  });
+  if (holds) state_.holds.push_back({late.era, late.origin, late.complete_at});
+}
+
+LateApplier::Write LateApplier::WriteOf(const LateWrites& late, Stamp stamp,
+                                        const EventualWrite& write) const {
+  Write own{
+      write, VersionOf(late.era, late.origin, stamp), {}, IsStrongEra(late.era), late.is_version7};
+  if (own.is_fallback && own.is_version7) own.made.ord = StampOfFallback(write, stamp).value();
+  own.rank = own.is_fallback ? RowRank{write.replaced, own.made} : RankOf(own.made, write);
+  if (own.keeps_value()) own.rank.version = RefreshOf(write.value_version);
+  return own;
+}
+
+// It is below the base of each fallback write that has seen the value.
+Version LateApplier::RefreshOf(const Version& value) const {
+  if (!IsStrongEra(value.era)) return value;
+  return {value.era, value.ord, std::max(value.origin, kRefreshOrigin)};
+}
+
+bool LateApplier::IsSubmitted(const RowRank& rank) const {
+  return IsStrongEra(rank.version.era) && rank.version.origin < kRefreshOrigin &&
+         rank.refreshed.era == rank.version.era;
+}
+
+RowView LateApplier::LastWriteOf(std::string_view key, const RowOverlay::Slot& slot) {
+  RowView last = slot.header();
+  if (slot.present()) return last;
+  if (!last.tombstone()) last = StubOf(last);
+  const RowView marker = table_.FindMarker(key);
+  return LateRankOf(marker) >= LateRankOf(last) ? marker : last;
+}
+
+// A refresh has the low rank of its value, but its node still had that value when it made the refresh. Only a dropped marker of
+// its own eventual era can stand for an earlier delete that the node had not seen: a collection waits for every member.
+bool LateApplier::IsBelowFloor(const Write& write) const {
+  const Version& floor = state_.floor.version;
+  if (write.is_fallback) return RowRank{write.replaced, write.made} <= state_.floor;
+  const bool is_of_marker = floor.era == write.made.era && floor.origin != kBaseOrigin;
+  return (write.is_version7 && !is_of_marker ? RowRank{write.made} : write.rank) <= state_.floor;
+}
+
+bool LateApplier::Decide(Write write) {
   // A base beyond this entry is from a log that the cluster has lost.
   const bool is_unordered =
-      !state_.IsOpen(write.made.era) || (write.is_fallback && rank.version >= version());
+      !state_.IsOpen(write.made.era) || (write.is_fallback && write.replaced >= version());
   if (is_unordered || meta_.mode.mode != Mode::kStrong) {
     List(write, is_unordered ? LateReason::kUnordered : LateReason::kEventual);
     return false;
   }
-  RowOverlay::Slot* const slot = FindRow(write.key, ReadNeed::kSummary);
+  RowOverlay::Slot* const slot =
+      FindRow(write.key, write.keeps_value() ? ReadNeed::kValue : ReadNeed::kSummary);
   if (slot == nullptr) return false;
-  RowView last = slot->header();
-  if (!slot->present()) {
-    if (!last.tombstone()) last = StubOf(last);
-    const RowView marker = table_.FindMarker(write.key);
-    if (LateRankOf(marker) >= LateRankOf(last)) last = marker;
-  }
-  const bool is_under_floor = !slot->present() && LateRankOf(last) <= state_.floor;
-  if (is_under_floor && rank <= state_.floor) {
+  const RowView last = LastWriteOf(write.key, *slot);
+  const RowRank held = LateRankOf(last);
+  const bool is_under_floor = !slot->present() && held <= state_.floor;
+  if (is_under_floor && IsBelowFloor(write)) {
     List(write, LateReason::kBelowFloor);
-  } else if (rank <= LateRankOf(last)) {
-    // A holder with a branch cursor may submit a write that was applied before.
-    if (rank != LateRankOf(last)) List(write, LateReason::kOutranked, WriterOf(last));
-  } else if (write.is_refresh && !slot->present()) {
-    List(write, LateReason::kExpired);
-  } else {
-    if (!is_under_floor && !last.is_stub() && !WasSeen(write, last)) ListDisplaced(write, last);
-    return status_.ok() && Store(write, *slot);
+    return false;
   }
-  return false;
+  // A branch cursor or a compaction may submit a write that was applied before.
+  if (!is_under_floor && held == write.rank) return false;
+  const bool is_own = write.is_version7 && write.is_fallback && !is_under_floor &&
+                      held.refreshed.era == write.made.era &&
+                      held.refreshed.origin == write.made.origin;
+  if (is_own && held.refreshed == write.made && !IsSubmitted(held)) return false;
+  if (is_own && held.refreshed < write.made && ForeignValueOf(last) < write.replaced) {
+    const Version after_own = write.is_refresh
+                                  ? RefreshOf(held.version)
+                                  : FallbackBase(held.version.era, Index(held.version.ord));
+    SOMETIMES(write.rank < held && IsSubmitted(held), "fallback.outranks_own_command");
+    write.rank.version = std::max(write.rank.version, after_own);
+  }
+  const bool is_deleted_unseen =
+      write.keeps_value() && last.tombstone() && !last.is_stub() && last.version > write.replaced;
+  if (!is_under_floor && (write.rank < held || is_deleted_unseen)) {
+    List(write, LateReason::kOutranked, WriterOf(last));
+    return false;
+  }
+  if (write.is_refresh && !slot->present() && !write.is_version7) {
+    List(write, LateReason::kExpired);
+    return false;
+  }
+  SOMETIMES(write.is_refresh && !slot->present(), "late.refresh_revived_key");
+  if (!is_under_floor && !last.is_stub() && !write.keeps_value() && !WasSeen(write, last))
+    ListDisplaced(write, last);
+  return status_.ok() && Store(write, *slot);
 }
 
 bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
   REQUIRE(meta_.mode.mode == Mode::kStrong);
   REQUIRE(state_.IsOpen(write.made.era));
   ++state_.applied;
-  const std::string rank = EncodeLateRank(write.rank());
+  const std::string rank = EncodeLateRank(write.rank);
+  const std::optional<std::string> kept(write.keeps_value() ? slot.value() : std::nullopt);
   const RowView row{.version = version(),
                     .expiry_ms = write.expiry_ms,
                     .flags = kRowLate | (write.value ? 0 : kRowTombstone),
-                    .value = write.value.value_or(""),
+                    .value = kept ? std::string_view(*kept) : write.value.value_or(""),
                     .late_rank = rank};
   if (write.value) {
     rows_.Store(write.key, slot, row);
@@ -278,7 +364,7 @@ bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
 // Of a refreshed row, it is the write of the value.
 ConflictWrite LateApplier::WriterOf(const RowView& row) const {
   const RowRank rank = LateRankOf(row);
-  const bool is_fallback = rank.refreshed != Version{} && IsStrongEra(rank.refreshed.era);
+  const bool is_fallback = rank.version.origin == kBaseOrigin && IsStrongEra(rank.version.era);
   return {.version = is_fallback ? rank.refreshed : rank.version,
           .is_delete = row.tombstone() && !row.is_stub(),
           .is_strong = !is_fallback && IsStrongEra(rank.version.era)};
@@ -286,7 +372,7 @@ ConflictWrite LateApplier::WriterOf(const RowView& row) const {
 
 // Requires: the write outranks `last`.
 bool LateApplier::WasSeen(const Write& write, const RowView& last) const {
-  REQUIRE(LateRankOf(last) < write.rank());
+  REQUIRE(LateRankOf(last) < write.rank);
   const ConflictWrite writer = WriterOf(last);
   const Version own = write.is_refresh ? write.value_version : write.made;
   if (writer.is_strong || writer.version.origin == own.origin) return true;
@@ -302,7 +388,8 @@ void LateApplier::List(const Write& write, LateReason reason, const ConflictWrit
                .winner = winner,
                .value = std::optional<std::string>(write.value),
                .late = reason,
-               .expiry_ms = write.expiry_ms});
+               .expiry_ms = write.expiry_ms,
+               .is_refresh = write.is_refresh && write.is_version7});
 }
 
 void LateApplier::ListDisplaced(const Write& write, const RowView& last) {

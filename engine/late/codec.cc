@@ -11,6 +11,10 @@
 namespace quorate {
 namespace {
 
+// Stored: the first byte of `LateWrites` of cluster version 7, and the first number of a state with that version's fields.
+constexpr std::uint8_t kLateWritesVersion7 = 6;
+constexpr std::uint64_t kLateStateVersion7 = std::uint64_t{1} << 32;
+
 template <class Value>
 void LateFields(auto& io, Value& x) {
   using T = std::remove_const_t<Value>;
@@ -32,11 +36,18 @@ void LateFields(auto& io, Value& x) {
     io(x.count, x.bytes, x.digest);
   } else if constexpr (std::same_as<T, MarkerSet>) {
     io(x.rows, x.highest);
+  } else if constexpr (std::same_as<T, ExpiryMarkers>) {
+    io(x.set, x.rows, x.old_rows);
+  } else if constexpr (std::same_as<T, CursorHold>) {
+    io(x.era, x.writer, x.seq);
   } else if constexpr (std::same_as<T, LateState>) {
+    if (io.Marker(kLateStateVersion7, x.expiries != ExpiryMarkers() || !x.holds.empty()))
+      io(x.expiries, x.holds);
     io(x.eras, x.fallback, x.fallback_change, x.leaving, x.floor, x.marker_set, x.markers,
        x.old_markers, x.list, x.applied, x.listed, x.lost, x.lost_cleared);
   } else if constexpr (std::same_as<T, LateWrites>) {
     io(x.era, x.origin, x.branch, x.follows, x.end, x.lost, x.entries);
+    if (x.is_version7) io(x.complete_at);
   } else if constexpr (std::same_as<T, SettleDebt>) {
     io(x.era, x.node, x.since);
   } else if constexpr (std::same_as<T, CancelDebts>) {
@@ -56,6 +67,10 @@ struct LateEncoder {
   Encoder& out;
 
   void operator()(const auto&... fields) { (Write(fields), ...); }
+  bool Marker(std::uint64_t marker, bool is_set) {
+    if (is_set) out.Varint(marker);
+    return is_set;
+  }
   void Write(const WriterId& writer) { Encode(writer, out); }
   void Write(const Payload& payload) { out.Bytes(payload.bytes()); }
   template <class T>
@@ -77,6 +92,10 @@ struct LateDecoder {
   Decoder& in;
 
   void operator()(auto&... fields) { (Read(fields), ...); }
+  bool Marker(std::uint64_t marker, bool /*is_set*/) {
+    Decoder ahead = in;
+    return ahead.Varint() == marker && in.Varint() == marker;
+  }
   template <class T>
   T UpTo(T max) {
     const std::uint64_t number = in.Varint();
@@ -126,7 +145,9 @@ std::size_t CountWrites(const OriginEntry& entry) {
 std::string EncodeLateEntry(const LateEntry& entry) {
   std::string bytes;
   Encoder out(bytes);
-  out.U8(static_cast<std::uint8_t>(entry.index()));
+  const auto* const late = std::get_if<LateWrites>(&entry);
+  out.U8(late != nullptr && late->is_version7 ? kLateWritesVersion7
+                                              : static_cast<std::uint8_t>(entry.index()));
   std::visit(LateEncoder{out}, entry);
   return bytes;
 }
@@ -134,14 +155,16 @@ std::string EncodeLateEntry(const LateEntry& entry) {
 std::optional<LateEntry> DecodeLateEntry(std::string_view bytes) {
   Decoder in(bytes);
   const std::uint8_t tag = in.U8();
-  for (LateEntry entry :
-       std::initializer_list<LateEntry>{LateWrites(), SettleDebt(), CancelDebts(), SetFallback(),
-                                        ClearLateList(), SetLeaving()}) {
-    if (entry.index() != tag) continue;
-    std::visit(LateDecoder{in}, entry);
-    if (in.done()) return entry;
-  }
-  return std::nullopt;
+  LateWrites version7;
+  version7.is_version7 = true;
+  const std::initializer_list<LateEntry> by_tag = {LateWrites(),  SettleDebt(),    CancelDebts(),
+                                                   SetFallback(), ClearLateList(), SetLeaving(),
+                                                   version7};
+  if (tag >= by_tag.size()) return std::nullopt;
+  LateEntry entry = by_tag.begin()[tag];
+  std::visit(LateDecoder{in}, entry);
+  if (!in.done()) return std::nullopt;
+  return entry;
 }
 
 std::string Encode(const LateReply& reply) {

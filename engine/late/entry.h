@@ -2,6 +2,7 @@
 //
 // Model: any entry may be repeated, delayed or lost. Its result is an encoded `LateReply`. late/applier.h states the rule.
 //   A *fallback write* is an `EventualWrite` in an origin log of a strong era, whose `replaced` is its `FallbackBase`.
+//   A compaction of that log repeats it in a later entry. Its `seen` is then the timestamp that it was made with.
 // Stored and sent: do not change the layouts; needs cluster version 6. Errors: nullopt for malformed bytes.
 #pragma once
 #include <cstddef>
@@ -16,9 +17,19 @@
 
 namespace quorate {
 
+// These stand in a rank where a strong version has its origin, which never comes near them.
+inline constexpr std::uint16_t kBaseOrigin = 0xffff;
+inline constexpr std::uint16_t kRefreshOrigin =
+    0xfffe;  // fallback has refreshed that entry's value
+
 // It sorts after the versions of all entries up to `applied`, and before those of later ones.
 inline Version FallbackBase(std::uint32_t era, Index applied) {
-  return {.era = era, .ord = applied.value(), .origin = 0xffff};
+  return {.era = era, .ord = applied.value(), .origin = kBaseOrigin};
+}
+
+// The timestamp with which a fallback write of this entry was made.
+inline Stamp StampOfFallback(const EventualWrite& write, Stamp entry) {
+  return write.seen.empty() ? entry : Stamp(Decoder(write.seen).Varint());
 }
 
 // Consecutive entries of one origin's log, including its promises. If the cursor is at `follows`, they are decided, and it moves to `end`.
@@ -31,6 +42,8 @@ struct LateWrites {
   OriginPlace end;
   std::uint64_t lost = 0;  // entries that it skips because they are unreadable
   std::vector<OriginEntry> entries;
+  bool is_version7 = false;    // selects the rule, and allows the next field
+  OriginSeq complete_at = {};  // if it skips compacted entries: see `CursorHold`
 };
 // In constant time.
 std::size_t CountWrites(const OriginEntry& entry);

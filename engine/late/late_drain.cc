@@ -51,7 +51,15 @@ bool LateDrain::Window::IsFull(const Options& options) const {
     sum.bytes += page.bytes;
     sum.writes += page.writes;
   }
-  return sum.bytes >= options.late_window_bytes || sum.writes >= options.late_window_writes;
+  // The leader decides the smallest window in about this time. More would only delay the writes of its clients.
+  constexpr Duration kTimePerWindow = Milliseconds(3);
+  const std::size_t factor = std::min(
+      options.max_late_window_factor,
+      1 + static_cast<std::size_t>(round_trip.value_or(Duration()).ns / kTimePerWindow.ns));
+  const std::size_t max_bytes =
+      std::max(options.late_window_bytes,
+               std::min(factor * options.late_window_bytes, options.max_inflight_bytes));
+  return sum.bytes >= max_bytes || sum.writes >= factor * options.late_window_writes;
 }
 
 void LateDrain::Drain::Restart() {
@@ -153,6 +161,8 @@ void LateDrain::OnCursorInLog(ReplicaContext& context, const LateLogId& id, Drai
   std::deque<SentPage>& sent = drain.window.sent;
   const auto page = std::ranges::find(sent, place, &SentPage::end);
   if (page == sent.end()) return drain.Restart();
+  const Duration taken = context.step.now.mono - page->at;
+  drain.window.round_trip = std::min(taken, drain.window.round_trip.value_or(taken));
   sent.erase(sent.begin(), std::next(page));
 }
 
@@ -203,6 +213,8 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
   REQUIRE(late.pending() > 0);
   INVARIANT(!window.next || !window.reader.is_reading());
   if (!late.is_checked) return;
+  // A compaction has dropped the entries that would follow.
+  if (!window.sent.empty() && window.sent.back().end.seq < late.log.dropped().seq) drain.Restart();
   const auto is_busy = [](const auto& one) { return !one.second.window.is_idle(); };
   if (window.is_idle()) {
     if (drain.retry_at != kNever) return;
@@ -213,7 +225,8 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
       return;
     }
   }
-  if (window.next && window.next->end.seq <= late.log.durable()) {
+  if (window.next && window.next->end.seq <= late.log.durable() &&
+      !window.IsFull(context.step.options)) {
     // Another holder may have the lost entries, so the shared cursor must not pass them. That of a closed era is final.
     Cursor& cursor = drain.cursors.at(window.id);
     const bool needs_branch = (window.next->lost > 0 || !raft.late().IsOpen(window.id.era)) &&
@@ -237,23 +250,29 @@ void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, Late
   Window& window = drain.window;
   const Cursor& cursor = drain.cursors.at(window.id);
   REQUIRE(!window.IsFull(context.step.options));
-  REQUIRE(page.end.seq <= context.late.logs().at(window.id).log.durable());
+  const OriginLog& log = context.late.logs().at(window.id).log;
+  REQUIRE(page.end.seq <= log.durable());
   INVARIANT(cursor.branch == NodeId() || cursor.branch == context.self());
   SOMETIMES(page.lost > 0, "late.gap_skipped");
   SOMETIMES(true, "late.page_sent");
   std::size_t writes = 1;
   for (const OriginEntry& entry : page.entries)
     writes += std::max<std::size_t>(CountWrites(entry), 1);
-  Payload payload(EncodeLateEntry(LateWrites{.era = window.id.era,
-                                             .origin = window.id.origin,
-                                             .branch = cursor.branch,
-                                             .follows = window.sent.empty()
-                                                            ? cursor.place.value_or(OriginPlace())
-                                                            : window.sent.back().end,
-                                             .end = page.end,
-                                             .lost = page.lost,
-                                             .entries = std::move(page.entries)}));
-  window.sent.push_back({page.end, payload.size(), writes});
+  const OriginPlace follows =
+      window.sent.empty() ? cursor.place.value_or(OriginPlace()) : window.sent.back().end;
+  const bool is_compacted = IsFallbackLog(raft, window.id) && follows.seq < log.dropped().seq;
+  SOMETIMES(is_compacted, "fallback.compacted_log_drained");
+  Payload payload(EncodeLateEntry(LateWrites{
+      .era = window.id.era,
+      .origin = window.id.origin,
+      .branch = cursor.branch,
+      .follows = follows,
+      .end = page.end,
+      .lost = page.lost,
+      .entries = std::move(page.entries),
+      .is_version7 = context.step.version >= kClusterVersion7 || window.id.origin.boot != BootId(),
+      .complete_at = is_compacted ? log.durable() : OriginSeq()}));
+  window.sent.push_back({page.end, payload.size(), writes, context.step.now.mono});
   drain.retry_at = kNever;
   Propose(context, raft, std::move(payload));
 }

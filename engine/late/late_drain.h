@@ -7,7 +7,7 @@
 //   A copy that ends before the cursor is decided.
 // Invariants: only durable entries leave the node. A debt is settled only once the era's entries are deleted, and no restart can
 //   bring the node back to writing in that era.
-// Limits: `max_late_drains` windows per node, each of `late_window_bytes` and one more page.
+// Limits: `max_late_drains` windows per node. A window grows with the round trip, up to `max_inflight_bytes` and one more page.
 // Source: docs/internals/late-writes.md.
 #pragma once
 #include <deque>
@@ -44,12 +44,14 @@ class LateDrain {
     OriginPlace end;
     std::size_t bytes = 0;
     std::size_t writes = 0;
+    MonoTime at = {};
   };
   struct Window {
     LateLogId id;
     std::deque<SentPage> sent = {};
     LateReader reader = {};
     std::optional<LatePage> next = {};
+    std::optional<Duration> round_trip = {};  // the shortest time from a page to its verdicts
 
     bool is_idle() const { return sent.empty() && !reader.is_reading() && !next; }
     bool IsFull(const Options& options) const;

@@ -55,6 +55,21 @@ PersistSeq LateLogs::Append(ReplicaContext& context, const LateLogId& id,
   return out.Record(AppendOrigin{id.group, id.era, id.origin, first, std::move(entries)});
 }
 
+void LateLogs::Compact(ReplicaContext& context, const LateLogId& id, const OriginPlace& upto) {
+  LateLog& late = logs_.at(id);
+  REQUIRE(late.decided.seq < upto.seq && upto.seq <= late.log.durable());
+  Outbox& out = context.step.out;
+  // Should the state store be lost, the node must not serve from a state without the writes that were decided.
+  out.Record(ActInMode{id.group, context.groups.at(id.group).applied()});
+  for (auto earlier = logs_.lower_bound({id.group, id.era, id.origin.origin}); earlier->first != id;
+       earlier = logs_.erase(earlier))
+    out.Record(DeleteOrigin{id.group, id.era, earlier->first.origin});
+  late.decided = upto;
+  late.log.OnMerged(upto.seq);
+  late.log.DropTo(upto);
+  out.Record(DropOriginPrefix{id.group, id.era, id.origin, upto});
+}
+
 void LateLogs::Forget(GroupId group) {
   for (const LateLogId& id : IdsOf(group)) logs_.erase(id);
   groups_.erase(group);

@@ -1,8 +1,9 @@
 // engine/late/late_logs.h — owns the origin logs that no live era does: those of ended eras, and fallback logs.
 //
 // Model: a log holds the entries (dropped, last]. Those up to `decided` are in the cut of their era or have a verdict in the
-//   applied state; the others are pending. late_drain.h submits them, and advances `decided`.
-// Invariants: an entry is deleted only after the state store holds its verdict durably. A namespace's eras are deleted in order.
+//   applied state, or were compacted; the others are pending. late_drain.h submits them, and advances `decided`.
+// Invariants: an entry is deleted only after the state store holds its verdict durably, or later durable entries have taken its
+//   place. A namespace's eras are deleted in order.
 //   Only fallback logs are trimmed, because the replay of an eventual era needs all of its logs.
 // Limits: only entries that are not durable stay in memory. The log budget does not apply: these may be the only copies.
 // Source: docs/internals/late-writes.md.
@@ -43,6 +44,9 @@ class LateLogs {
   // Appends to a fallback log, and returns the write that holds the entries. After a restart, the node replays at least what it
   // has applied by now. Requires: the era is current and strong; the replay has ended; timestamps ascend.
   PersistSeq Append(ReplicaContext& context, const LateLogId& id, std::vector<OriginEntry> entries);
+  // Deletes the node's fallback entries of that era up to `upto`, also those of earlier boots. Requires: the durable entries
+  // after it repeat or overwrite all of their writes that still matter.
+  void Compact(ReplicaContext& context, const LateLogId& id, const OriginPlace& upto);
   void Forget(GroupId group);
 
   // Requires: the log passes through `place`, and the applied state covers it.

@@ -33,6 +33,22 @@ void LateState::SetCursor(std::uint32_t era, const OriginEnd& end, NodeId branch
   table.Assign(std::move(map));
 }
 
+Stamp LateState::LastDecided(std::uint32_t era, OriginId origin) const {
+  Stamp last = CursorOf(era, origin).stamp;
+  if (const LogEnds* const ends = table.Find(era)) {
+    for (const OriginEnd& end : ends->ends()) {
+      if (end.origin.origin == origin) last = std::max(last, end.place.stamp);
+    }
+  }
+  return last;
+}
+
+bool LateState::IsHeld(std::uint32_t era, OriginId origin) const {
+  return std::ranges::any_of(holds, [&](const CursorHold& hold) {
+    return hold.era == era && hold.writer.origin == origin;
+  });
+}
+
 const LateEra* LateState::Find(std::uint32_t era) const {
   const auto found = std::ranges::find(eras, era, &LateEra::era);
   return found == eras.end() ? nullptr : &*found;

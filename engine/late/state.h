@@ -6,7 +6,7 @@
 // Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest `max_late_eras`
 //   with absentees or a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
 //   No era is open while there is a history.
-// Stored: part of the meta row; needs cluster version 6. Only `table` is stored apart from it.
+// Stored: part of the meta row; needs cluster version 6, or 7 with `expiries` or `holds`. Only `table` is stored apart from it.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -54,6 +54,22 @@ struct MarkerSet {
   friend bool operator==(const MarkerSet&, const MarkerSet&) = default;
 };
 
+struct ExpiryMarkers {
+  std::uint64_t set = 0;  // the number of `rows`; `old_rows` has the one before
+  LateRows rows;
+  LateRows old_rows;
+  friend bool operator==(const ExpiryMarkers&, const ExpiryMarkers&) = default;
+};
+
+// A cursor has skipped entries of a compacted fallback log. Their writes are repeated or overwritten by the entries up to `seq`.
+// Until those are decided, the cursors of that origin satisfy no token.
+struct CursorHold {
+  std::uint32_t era = 0;
+  WriterId writer;
+  OriginSeq seq;
+  friend bool operator==(const CursorHold&, const CursorHold&) = default;
+};
+
 struct LateState {
   std::vector<LateEra> eras;
   FallbackPolicy fallback;
@@ -70,6 +86,8 @@ struct LateState {
   std::uint64_t lost = 0;          // origin entries that were skipped as unreadable
   std::uint64_t lost_cleared = 0;  // `lost` when the list was last cleared
   CursorTable table;
+  ExpiryMarkers expiries;
+  std::vector<CursorHold> holds;  // of open eras; one for each origin at most
   friend bool operator==(const LateState&, const LateState&) = default;
 
   const LateEra* Find(std::uint32_t era) const;
@@ -80,6 +98,9 @@ struct LateState {
   // `max_writers`: of its origin whose cursors are kept; 0: all.
   void SetCursor(std::uint32_t era, const OriginEnd& end, NodeId branch = {},
                  std::size_t max_writers = 0);
+  // The greatest timestamp that a shared cursor of the origin has reached.
+  Stamp LastDecided(std::uint32_t era, OriginId origin) const;
+  bool IsHeld(std::uint32_t era, OriginId origin) const;
   // Whether the cursors of this era still tell which of its entries are new.
   bool Remembers(std::uint32_t era) const {
     return Find(era) != nullptr || table.Find(era) != nullptr;
@@ -98,7 +119,8 @@ struct LateState {
   bool empty() const { return eras.empty() && fallback_change == 0 && marker_set + listed == 0; }
   // Of Table::kLate.
   std::uint64_t digest() const {
-    return markers.rows.digest + old_markers.rows.digest + list.digest;
+    return markers.rows.digest + old_markers.rows.digest + expiries.rows.digest +
+           expiries.old_rows.digest + list.digest;
   }
 };
 

@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/late/entry.h"
 #include "engine/rows/field_codec.h"
 #include "engine/rows/scan.h"
 
 namespace quorate {
 namespace {
 
-char MarkerPrefix(std::uint64_t set) { return set % 2 == 0 ? 'a' : 'b'; }
+constexpr char kFirstDeletePrefix = 'a';
+constexpr char kFirstExpiryPrefix = 'c';
 
 std::string LateKey(char prefix, std::string_view rest = {}) {
   return std::string(1, prefix).append(rest);
@@ -18,7 +20,6 @@ std::string LateKey(char prefix, std::string_view rest = {}) {
 std::string EndOfLateKeys(char prefix) { return LateKey(static_cast<char>(prefix + 1)); }
 
 void LateRecordFields(auto& io, auto& record) {
-  io("reason", record.late);
   io("is_delete", record.loser.is_delete);
   io("expiry_ms", record.expiry_ms);
   io("winner", record.winner.version);
@@ -42,6 +43,26 @@ RowRank LateRankOf(const RowView& row) {
   return {DecodeVersion(in), DecodeVersion(in)};
 }
 
+std::string EncodeSubmittedRank(const Submitter& submitter, const Version& version,
+                                const RowView* refreshed) {
+  const Version own = VersionOf(version.era, submitter.origin, submitter.last_fallback);
+  std::string bytes = EncodeLateRank({version, own});
+  if (refreshed == nullptr) return bytes;
+  const RowRank last = LateRankOf(*refreshed);
+  const bool is_own = last.refreshed.era == own.era && last.refreshed.origin == own.origin &&
+                      last.version.era == own.era && last.version.origin != kRefreshOrigin;
+  Encoder out(bytes);
+  EncodeVersion(is_own ? ForeignValueOf(*refreshed) : refreshed->version, out);
+  return bytes;
+}
+
+Version ForeignValueOf(const RowView& row) {
+  Decoder in(row.late_rank);
+  DecodeVersion(in);
+  DecodeVersion(in);
+  return in.ok() && in.left() > 0 ? DecodeVersion(in) : Version();
+}
+
 std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view value) {
   Conflict record;
   std::string_view written;
@@ -50,6 +71,7 @@ std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view 
     return std::nullopt;
   record.key = written;
   FieldDecoder fields{Decoder(value)};
+  if (!DecodeLateReason(fields.in.U8(), record)) return std::nullopt;
   LateRecordFields(fields, record);
   if (!record.loser.is_delete) record.value = fields.in.Rest();
   if (!fields.in.done() || record.late == LateReason::kNotLate) return std::nullopt;
@@ -57,7 +79,7 @@ std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view 
 }
 
 bool IsLateRow(std::string_view key, std::string_view value) {
-  if (!key.starts_with(MarkerPrefix(0)) && !key.starts_with(MarkerPrefix(1)))
+  if (key.empty() || key.front() < kFirstDeletePrefix || key.front() > kFirstExpiryPrefix + 1)
     return DecodeLateRecord(key, value).has_value();
   RowView marker;
   return DecodeRow(value, marker) && marker.tombstone();
@@ -84,45 +106,83 @@ absl::StatusOr<ConflictReport> ListLateRecords(const MapPort& map, const MapSpac
   return page;
 }
 
+LateTable::Sets LateTable::Deletes() {
+  return {kFirstDeletePrefix, state_.marker_set, state_.markers.rows, state_.old_markers.rows,
+          found_delete_};
+}
+
+LateTable::Sets LateTable::Expiries() {
+  ExpiryMarkers& markers = state_.expiries;
+  return {kFirstExpiryPrefix, markers.set, markers.rows, markers.old_rows, found_expiry_};
+}
+
 RowView LateTable::FindMarker(std::string_view key) {
-  marker_ = Get(LateKey(MarkerPrefix(state_.marker_set), key), state_.markers.rows);
-  is_marker_old_ = !marker_;
-  if (is_marker_old_)
-    marker_ = Get(LateKey(MarkerPrefix(state_.marker_set + 1), key), state_.old_markers.rows);
+  Sets deletes = Deletes();
+  Sets expiries = Expiries();
+  const RowView deleted = Find(deletes, key);
+  const RowView expired = Find(expiries, key);
+  return LateRankOf(deleted) >= LateRankOf(expired) ? deleted : expired;
+}
+
+RowView LateTable::Find(Sets& sets, std::string_view key) {
+  sets.found = Get(LateKey(sets.prefix(sets.number), key), sets.rows);
+  sets.is_found_old = !sets.found;
+  if (!sets.found) sets.found = Get(LateKey(sets.prefix(sets.number + 1), key), sets.old_rows);
   RowView marker;
-  if (!marker_ || DecodeRow(*marker_, marker)) return marker;
+  if (!sets.found || DecodeRow(*sets.found, marker)) return marker;
   status_.Update(absl::DataLossError("a delete marker is malformed"));
   return {};
 }
 
-void LateTable::AddMarker(std::string_view key, RowView marker) {
+bool LateTable::Add(Sets sets, std::string_view key, RowView marker) {
   REQUIRE(marker.tombstone());
   const RowRank rank = LateRankOf(marker);
-  if (rank <= state_.floor || rank <= LateRankOf(FindMarker(key))) return;
-  std::string stored_key = LateKey(MarkerPrefix(state_.marker_set), key);
-  LateRows& rows = state_.markers.rows;
-  if (marker_ && !is_marker_old_) {
-    INVARIANT(rows.count > 0);
-    --rows.count;
-    rows.bytes -= stored_key.size() + marker_->size();
-    rows.digest -= DigestOfMapRow(Table::kLate, stored_key, *marker_);
+  if (rank <= state_.floor || rank <= LateRankOf(Find(sets, key))) return false;
+  std::string stored_key = LateKey(sets.prefix(sets.number), key);
+  if (sets.found && !sets.is_found_old) {
+    INVARIANT(sets.rows.count > 0);
+    --sets.rows.count;
+    sets.rows.bytes -= stored_key.size() + sets.found->size();
+    sets.rows.digest -= DigestOfMapRow(Table::kLate, stored_key, *sets.found);
   }
   marker.flags &= ~(kRowReplaces | kRowSeen);
-  Insert(std::move(stored_key), EncodeRow(marker), rows);
-  state_.markers.highest = std::max(state_.markers.highest, rank);
-  if (rows.count < limits_.max_markers && rows.bytes < limits_.max_marker_bytes) return;
-  state_.floor = std::max(state_.floor, state_.old_markers.highest);
-  StartMarkerSet();
+  Insert(std::move(stored_key), EncodeRow(marker), sets.rows);
+  return true;
 }
 
-void LateTable::StartMarkerSet() {
-  Drop(MarkerPrefix(++state_.marker_set), state_.old_markers.rows);
-  state_.old_markers = std::exchange(state_.markers, {});
+bool LateTable::IsFull(const LateRows& rows) const {
+  return rows.count >= limits_.max_markers || rows.bytes >= limits_.max_marker_bytes;
+}
+
+void LateTable::AddMarker(std::string_view key, const RowView& marker) {
+  if (!Add(Deletes(), key, marker)) return;
+  state_.markers.highest = std::max(state_.markers.highest, LateRankOf(marker));
+  if (!IsFull(state_.markers.rows)) return;
+  state_.floor = std::max(state_.floor, state_.old_markers.highest);
+  StartDeleteSet();
+}
+
+void LateTable::AddExpiryMarker(std::string_view key, const RowView& marker) {
+  REQUIRE(marker.is_stub());
+  if (Add(Expiries(), key, marker) && IsFull(state_.expiries.rows)) StartSet(Expiries());
+}
+
+void LateTable::StartSet(const Sets& sets) {
+  Drop(sets.prefix(++sets.number), sets.old_rows);
+  sets.old_rows = std::exchange(sets.rows, {});
+}
+
+void LateTable::StartDeleteSet() {
+  StartSet(Deletes());
+  state_.old_markers.highest = std::exchange(state_.markers.highest, {});
 }
 
 void LateTable::DropMarkers() {
-  StartMarkerSet();
-  StartMarkerSet();
+  for (int set = 0; set < 2; ++set) {
+    StartDeleteSet();
+    StartSet(Expiries());
+  }
+  state_.expiries = {};
 }
 
 void LateTable::List(const Conflict& record) {
@@ -131,6 +191,7 @@ void LateTable::List(const Conflict& record) {
   if (Get(key, state_.list)) return;
   std::string value;
   FieldEncoder fields{Encoder(value)};
+  fields.out.U8(EncodeLateReason(record));
   LateRecordFields(fields, record);
   if (record.value) value.append(*record.value);
   Insert(std::move(key), std::move(value), state_.list);

@@ -1,10 +1,12 @@
 // engine/late/table.h — the delete markers and the late list, and the changes to them within one batch of entries.
 //
 // Model: the first byte of a key in Table::kLate says what it is.
-//     'a' or 'b', key → a tombstone or a stub   a marker of an even or odd set
+//     'a' or 'b', key → a tombstone or a stub   a delete marker of an even or odd set
+//     'c' or 'd', key → a stub                  an expiry marker, likewise; from cluster version 7 on
 //     'l', position   → a record                of the late list
-//   A full set of markers becomes the old one, and the set before it gives way to the floor. A set, and the list, are each
-//   deleted as one range, so that takes constant time.
+//   A full set of markers becomes the old one, and the set before it is dropped. The floor then covers its deletes. Its
+//   expiries are forgotten: a late write undoes nothing if the key has expired. A set, and the list, are each deleted as one
+//   range, so that takes constant time.
 // Stored: do not change the layouts. Errors: the first one is kept in `status`, and reads then find nothing.
 #pragma once
 #include <cstdint>
@@ -17,6 +19,7 @@
 
 #include "engine/eventual/conflict.h"
 #include "engine/late/state.h"
+#include "engine/late/submitter.h"
 #include "engine/rows/row.h"
 
 namespace quorate {
@@ -26,6 +29,11 @@ inline constexpr char kLateListPrefix = 'l';
 std::string EncodeLateRank(const RowRank& rank);
 // What a late write must exceed to replace this row or marker.
 RowRank LateRankOf(const RowView& row);
+// The stored rank of a plain strong write with this version. `refreshed`: the row whose value it keeps; nullptr: none.
+std::string EncodeSubmittedRank(const Submitter& submitter, const Version& version,
+                                const RowView* refreshed = nullptr);
+// Of a row whose submitter has only refreshed another node's value, which may be a lock: the version of that value. Otherwise {}.
+Version ForeignValueOf(const RowView& row);
 // nullopt: the row is a marker, or malformed.
 std::optional<Conflict> DecodeLateRecord(std::string_view key, std::string_view value);
 bool IsLateRow(std::string_view key, std::string_view value);
@@ -40,10 +48,11 @@ class LateTable {
   LateTable(const MapPort& map, const MapSpace& space, LateState& state, const KvLimits& limits)
       : map_(map), space_(space), state_(state), limits_(limits) {}
 
-  // Its version is {} if there is none. Valid until the next call.
+  // The key's marker with the highest rank. Its version is {} if there is none. Valid until the next call.
   RowView FindMarker(std::string_view key);
-  // Does nothing unless it outranks the floor and the key's marker.
-  void AddMarker(std::string_view key, RowView marker);
+  // These do nothing unless it outranks the floor, and the key's marker of that kind.
+  void AddMarker(std::string_view key, const RowView& marker);
+  void AddExpiryMarker(std::string_view key, const RowView& marker);
   void DropMarkers();
   // Does nothing if its position is listed already.
   void List(const Conflict& record);
@@ -54,10 +63,31 @@ class LateTable {
   const absl::Status& status() const { return status_; }
 
  private:
+  // The two sets of one kind of marker.
+  struct Sets {
+    char first_prefix;
+    std::uint64_t& number;
+    LateRows& rows;
+    LateRows& old_rows;
+    std::optional<std::string>& found;  // the marker that was found last
+    bool is_found_old = false;
+
+    char prefix(std::uint64_t set) const {
+      return static_cast<char>(first_prefix + static_cast<char>(set % 2));
+    }
+  };
+
+  Sets Deletes();
+  Sets Expiries();
+  RowView Find(Sets& sets, std::string_view key);
+  // Returns whether it was added.
+  bool Add(Sets sets, std::string_view key, RowView marker);
+  bool IsFull(const LateRows& rows) const;
+  void StartSet(const Sets& sets);
+  void StartDeleteSet();
   std::optional<std::string> Get(const std::string& key, const LateRows& rows);
   void Insert(std::string key, std::string value, LateRows& rows);
   void Drop(char prefix, LateRows& rows);
-  void StartMarkerSet();
 
   const MapPort& map_;
   const MapSpace& space_;
@@ -65,8 +95,8 @@ class LateTable {
   const KvLimits& limits_;
   std::map<std::string, std::string> staged_;
   std::set<char> dropped_;
-  std::optional<std::string> marker_;  // that was found last
-  bool is_marker_old_ = false;
+  std::optional<std::string> found_delete_;
+  std::optional<std::string> found_expiry_;
   absl::Status status_;
 };
 

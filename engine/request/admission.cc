@@ -8,7 +8,7 @@
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
 #include "engine/replica/status.h"
-#include "engine/request/fallback_overlay.h"
+#include "engine/request/fallback_txns.h"
 #include "engine/rows/quota.h"
 
 namespace quorate::admission {

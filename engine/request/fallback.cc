@@ -9,9 +9,13 @@
 #include "engine/full_disk.h"
 #include "engine/late/entry.h"
 #include "engine/request/admission.h"
+#include "engine/request/fallback_txns.h"
 
 namespace quorate {
 namespace {
+
+// Compactions keep the logs below it. Without them, below cluster version 7, it is their limit.
+constexpr std::uint64_t kMaxLogFactor = 6;
 
 // A follower that may not campaign never forgets its leader.
 bool HearsLeader(const ReplicaView& view, const Raft& raft, MonoTime now) {
@@ -24,25 +28,10 @@ bool IsLateStateStale(const Raft& raft) {
   return raft.replays() || (raft.incoming() && raft.incoming()->phase == InstallPhase::kSwitching);
 }
 
-LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
-  return {raft.group(), raft.mode().era, view.writer()};
-}
-
-// clang 14 cannot compile libstdc++ 12's `std::ranges::subrange`.
-struct LateLogRange {
-  using Iterator = std::map<LateLogId, LateLog>::const_iterator;
-  Iterator begin() const { return first; }
-  Iterator end() const { return last; }
-
-  Iterator first;
-  Iterator last;
-};
-
-// The logs of this era that the boots of this node have written, oldest first.
-LateLogRange OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
-  const OriginId origin = current.origin.origin;
-  return {late.logs().lower_bound({current.group, current.era, origin}),
-          late.logs().upper_bound(current)};
+// Before the clock is verified, the overlay's expiry times come from an estimate, which must hide no stored key.
+FallbackView FallbackViewOf(const StepContext& step, const FallbackLog& log) {
+  return {log.overlay(), step.options.kv, step.clock.ReadTimeAt(step.now.mono),
+          MillisOf(step.clock.DateAt(step.now))};
 }
 
 // An eventual era only lists them, and must serve without a quorum. During a replay, their era may be yet to come.
@@ -64,17 +53,25 @@ bool LacksLateWrites(const Raft& raft, const Catalogue& catalogue, const Token& 
   if (!is_behind && !IsLateStateStale(raft) && !raft.late().IsOpen(token.era)) return false;
   const LogEnds* const cursors = raft.late().table.Find(token.era);
   return std::ranges::any_of(token.seen.origins(), [&](const OriginAt& at) {
-    if (at.origin == kLogOrigin || raft.late().CursorOf(token.era, at.origin).seq >= at.seq)
-      return false;
-    // A node drains its fallback logs in order, so an old copy of its disk has lost the entry.
-    if (ModeOfEra(mode, token.era) == Mode::kStrong && cursors != nullptr &&
-        cursors->HasSuccessorOf(at.origin))
-      return false;
+    if (at.origin == kLogOrigin) return false;
+    // A node drains its fallback logs in order. So after a later one, the entry is compacted, or lost with an old copy of its disk.
+    const bool is_passed = raft.late().CursorOf(token.era, at.origin).seq >= at.seq ||
+                           (ModeOfEra(mode, token.era) == Mode::kStrong && cursors != nullptr &&
+                            cursors->HasSuccessorOf(at.origin));
+    if (is_passed && !raft.late().IsHeld(token.era, at.origin.origin)) return false;
     // A fallback write has one copy, and the current era may never close.
     const auto origin = catalogue.origins().find(at.origin.origin);
     return token.era < mode.era || origin == catalogue.origins().end() ||
            !(catalogue.IsRetired(at.origin.origin) || catalogue.IsLost(origin->second.node));
   });
+}
+
+bool OwesEarlierFallback(const LateLogs& late, const Raft& raft) {
+  return !late.logs().empty() && raft.mode().mode == Mode::kStrong &&
+         std::ranges::any_of(late.IdsOf(raft.group()), [&](const LateLogId& id) {
+           return id.era < raft.mode().era && ModeOfEra(raft.mode(), id.era) == Mode::kStrong &&
+                  late.Find(id)->pending() > 0;
+         });
 }
 
 // ---- entering and leaving --------------------------------------------------------------------------------------
@@ -83,24 +80,18 @@ FallbackObstacle Fallback::WhyNotServed(const ReplicaView& view, const Raft& raf
   if (IsLateStateStale(raft)) return FallbackObstacle::kLoading;
   if (raft.mode().mode != Mode::kStrong) return FallbackObstacle::kNotStrong;
   if (!raft.late().fallback.is_allowed) return FallbackObstacle::kNotAllowed;
-  const LateLogId id = FallbackLogOf(view, raft);
-  if (!Contains(raft.configuration().incoming, view.self()) || id.origin == WriterId() ||
+  if (!Contains(raft.configuration().incoming, view.self()) || view.writer() == WriterId() ||
       !raft.late().AllowsFallbackOn(view.self()))
     return FallbackObstacle::kNotVoter;
   if (raft.late().IsFull(view.options.kv)) return FallbackObstacle::kListFull;
   const auto group = groups_.find(raft.group());
   const LateBacklog backlog = view.late.Pending(raft.group());
-  if (group == groups_.end() || group->second.log != id || !backlog.is_checked ||
+  if (group == groups_.end() || !group->second.log.IsLoaded(view, raft) || !backlog.is_checked ||
       view.groups.at(kSystemGroup).replays())
     return FallbackObstacle::kLoading;
-  std::uint64_t own_entries = 0;
-  for (const auto& [log_id, own] : OwnFallbackLogs(view.late, id)) {
-    if (own.pending() > 0 &&
-        group->second.overlay.last() < OriginAt{log_id.origin, own.log.last().seq})
-      return FallbackObstacle::kLoading;
-    own_entries += own.pending();
-  }
-  return backlog.entries > own_entries ? FallbackObstacle::kEarlierWrites : FallbackObstacle::kNone;
+  return backlog.entries > group->second.log.Pending(view.late).entries
+             ? FallbackObstacle::kEarlierWrites
+             : FallbackObstacle::kNone;
 }
 
 FallbackObstacle Fallback::ObstacleOf(const ReplicaView& view, const Raft& raft,
@@ -121,7 +112,12 @@ void Fallback::OnStart(ReplicaContext& context, const ClientRequest& request) {
   if (raft != nullptr && !context.is_removed) {
     const FallbackObstacle obstacle = ObstacleOf(context.view(), *raft, context.step.now.mono);
     if (obstacle == FallbackObstacle::kNone && request.payload.empty()) {
-      groups_.at(request.group).is_manual = true;
+      Group& group = groups_.at(request.group);
+      group.is_manual = true;
+      // So that the node is still the operator's choice after a restart.
+      if (group.log.overlay().start() == OriginAt{} && !group.log.HasTooManyLogs(context.view()))
+        group.log.Append(context, {});
+      if (!context.step.disk_stalled) reply.after = std::max(reply.after, group.log.last_write());
       Update(context, request.group);
     }
     reply.after = std::max(reply.after, raft->acts_since());
@@ -158,7 +154,9 @@ void Fallback::Update(ReplicaContext& context, GroupId id) {
     group.recorded = raft->applied();
     context.step.out.Record(ActInMode{id, group.recorded});
   }
-  FollowLog(context, *raft, group);
+  group.log.Follow(context, *raft);
+  group.knows_keys = !raft->replays() && group.log.IsLoaded(context.view(), *raft) &&
+                     context.late.Pending(id).entries == group.log.Pending(context.late).entries;
   group.leaderless_since =
       HearsLeader(context.view(), *raft, now) ? kNever : std::min(group.leaderless_since, now);
   FallbackPhase phase = FallbackPhase::kOff;
@@ -173,7 +171,8 @@ void Fallback::Update(ReplicaContext& context, GroupId id) {
   SOMETIMES(phase == FallbackPhase::kOff && group.phase == FallbackPhase::kDraining,
             "fallback.drained");
   group.phase = phase;
-  group.is_manual &= phase == FallbackPhase::kActive;
+  group.is_manual = phase == FallbackPhase::kActive &&
+                    (group.is_manual || group.log.overlay().start() != OriginAt{});
 }
 
 bool Fallback::ShouldBeActive(const ReplicaContext& context, const Raft& raft,
@@ -188,53 +187,13 @@ bool Fallback::ShouldBeActive(const ReplicaContext& context, const Raft& raft,
       !admission::IsPartitioned(context, raft.group()))
     return false;
   const std::uint64_t after_ms = raft.late().fallback.after_ms;
-  return group.overlay.keys() > 0 ||
+  return group.log.overlay().keys() > 0 || group.log.overlay().start() != OriginAt{} ||
          (after_ms != 0 && std::cmp_greater_equal(waited.ns / Milliseconds(1).ns, after_ms));
-}
-
-// ---- the overlay -----------------------------------------------------------------------------------------------
-
-void Fallback::FollowLog(ReplicaContext& context, const Raft& raft, Group& group) {
-  const LateLogId id = FallbackLogOf(context.view(), raft);
-  if (id != group.log) {
-    group.log = id;
-    group.overlay = {};
-    group.reader = {};
-  }
-  FallbackOverlay& overlay = group.overlay;
-  const auto logs = OwnFallbackLogs(context.late, id);
-  const auto pending =
-      std::ranges::find_if(logs, [](const auto& one) { return one.second.pending() > 0; });
-  if (pending == logs.end()) return overlay.DropTo(overlay.last());
-  overlay.DropTo({pending->first.origin, pending->second.decided.seq});
-  for (const auto& [log_id, own] : LateLogRange{pending, logs.end()}) {
-    if (own.pending() == 0 || overlay.last() >= OriginAt{log_id.origin, own.log.durable()})
-      continue;
-    const OriginSeq after =
-        overlay.last().origin == log_id.origin ? overlay.last().seq : own.decided.seq;
-    if (own.is_checked && !raft.replays() && after < own.log.durable() &&
-        !group.reader.is_reading())
-      group.reader.Read(context.step, log_id, own.log, after);
-    return;
-  }
 }
 
 bool Fallback::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
   const auto found = groups_.find(read.group);
-  if (found == groups_.end() || !found->second.reader.Awaits(read)) return false;
-  Group& group = found->second;
-  const LateLog* const own = context.late.Find({read.group, read.era, read.origin});
-  if (own == nullptr) {
-    group.reader = {};
-  } else if (const auto page = group.reader.OnRead(context.step, own->log, read)) {
-    SOMETIMES(true, "fallback.overlay_rebuilt");
-    OriginAt at{read.origin, OriginSeq(page->end.seq.value() - page->entries.size())};
-    for (const OriginEntry& entry : page->entries) {
-      at.seq = Next(at.seq);
-      if (at > group.overlay.last()) group.overlay.Add(at, entry.payload);
-    }
-    group.overlay.SkipTo({read.origin, page->end.seq});
-  }
+  if (found == groups_.end() || !found->second.log.OnRead(context, read)) return false;
   Update(context, read.group);
   return true;
 }
@@ -255,78 +214,96 @@ Reply Fallback::Serve(ReplicaContext& context, const ClientRequest& request, con
   if (!Shows(context, group, request.token)) return refuse(Refusal::kBehind);
   const bool writes = request.kind == RequestKind::kFallbackWrite;
   // The reply would wait for the disk without a deadline.
-  if (step.disk_stalled && (writes || group.last_write > context.durable))
+  if (step.disk_stalled && (writes || group.log.last_write() > context.durable))
     return refuse(Refusal::kBusy);
-  const TxnBatch batch = FallbackBatchOf(request.payload);
-  // Before the clock is verified, the overlay's expiry times come from an estimate, which must hide no stored key.
-  const FallbackTime time{step.clock.ReadTimeAt(step.now.mono),
-                          MillisOf(step.clock.DateAt(step.now))};
   Outcome outcome{OutcomeKind::kDone, Refusal::kNone, applied, {}};
-  if (writes) {
-    if (step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
-      return refuse(Refusal::kNoSpace);
-    const std::optional<FallbackOverlay::Evaluated> write =
-        group.overlay.Write(batch, stored, time, FallbackBase(group.log.era, applied));
-    if (!write) return refuse(Refusal::kTooBig);
-    const bool has_too_many_logs =
-        context.late.Find(group.log) == nullptr &&
-        std::cmp_greater_equal(std::ranges::distance(OwnFallbackLogs(context.late, group.log)),
-                               step.options.era.max_own_logs);
-    if (has_too_many_logs || bytes() + write->bytes > step.options.max_fallback_bytes)
-      return refuse(Refusal::kFallbackFull);
-    Append(context, group, write->writes);
-    outcome.result = write->reply;
-    outcome.unverified = !step.clock.verified();
-  } else {
-    outcome.result = group.overlay.Read(batch, stored, time, step.options.kv);
+  if (!writes) {
+    outcome.result =
+        ReadInFallback(FallbackViewOf(step, group.log), FallbackBatchOf(request.payload), stored);
+  } else if (const Refusal refusal = Write(context, request, stored, outcome);
+             refusal != Refusal::kNone) {
+    return refuse(refusal);
   }
-  Token token{group.log.era, {}};
+  const FallbackOverlay& overlay = group.log.overlay();
+  Token token{group.log.id().era, {}};
   token.seen.Raise(kLogOrigin, OriginSeq(applied.value()));
   // The logs of earlier boots are decided first, so the last entry stands for them too.
-  if (group.overlay.keys() > 0)
-    token.seen.Raise(group.overlay.last().origin, group.overlay.last().seq);
+  if (overlay.keys() > 0) token.seen.Raise(overlay.last().origin, overlay.last().seq);
   outcome.token = Payload(Encode(token));
   outcome.by_fallback = true;
-  return {request.id, group.last_write, std::move(outcome)};
+  return {request.id, group.log.last_write(), std::move(outcome)};
+}
+
+Refusal Fallback::Write(ReplicaContext& context, const ClientRequest& request,
+                        const Payload& stored, Outcome& outcome) {
+  const StepContext& step = context.step;
+  const bool has_space = step.space == Space::kEnough;
+  if (!has_space && !CommandOnlyDeletes(request.payload.bytes())) return Refusal::kNoSpace;
+  FallbackLog& log = groups_.at(request.group).log;
+  const FallbackView view = FallbackViewOf(step, log);
+  const TxnBatch batch = FallbackBatchOf(request.payload);
+  const std::size_t limit = step.options.max_fallback_bytes;
+  // It must free rows faster than the batch adds them.
+  log.overlay().Expire(view.overlay_ms, step.options.max_late_page_entries + 2 * batch.txns.size());
+  const Version base = FallbackBase(log.id().era, outcome.serial);
+  std::optional<FallbackEffect> effect = WriteInFallback(view, batch, stored, base);
+  if (!effect) return Refusal::kTooBig;
+  if (!effect->writes.empty()) {
+    const std::size_t growth = log.overlay().GrowthBy(effect->writes);
+    const bool was_full = growth > 0 && bytes() + growth > limit;
+    if (has_space) {
+      const std::size_t slack =
+          std::min(step.options.fallback_log_slack_bytes, limit / 4 / groups_.size());
+      log.Compact(context, std::max(growth, effect->writes.size()), slack);
+    }
+    std::uint64_t logged = 0;
+    for (const auto& [id, group] : groups_) logged += group.log.Pending(context.late).bytes;
+    if (was_full || logged > kMaxLogFactor * limit || log.HasTooManyLogs(context.view()))
+      return Refusal::kFallbackFull;
+    SOMETIMES(true, "fallback.written");
+    log.Append(context, effect->writes);
+    for (const std::string_view key : effect->new_keys) log.overlay().MarkNew(key);
+  }
+  outcome.result = effect->reply;
+  outcome.unverified = !step.clock.verified();
+  return Refusal::kNone;
 }
 
 // Without a leader, what the node lacks of a token will not come.
 bool Fallback::Shows(const ReplicaContext& context, const Group& group, const Payload& token) {
-  const Raft& raft = context.groups.at(group.log.group);
+  const LateLogId& id = group.log.id();
+  const Raft& raft = context.groups.at(id.group);
   Token wanted;
-  if (!Decode(token.bytes(), wanted) || wanted.era > group.log.era ||
+  if (!Decode(token.bytes(), wanted) || wanted.era > id.era ||
       wanted.seen.Of(kLogOrigin).value() > raft.applied().value())
     return false;
   Token stored{wanted.era, {}};
   for (const OriginAt& at : wanted.seen.origins()) {
-    if (wanted.era != group.log.era || at.origin.origin != group.log.origin.origin ||
-        at > group.overlay.last())
+    if (wanted.era != id.era || at.origin.origin != id.origin.origin ||
+        at > group.log.overlay().last())
       stored.seen.Raise(at.origin, at.seq);
   }
   return !LacksLateWrites(raft, context.catalogue, stored);
 }
 
-void Fallback::Append(ReplicaContext& context, Group& group, const Payload& writes) {
-  SOMETIMES(true, "fallback.written");
-  Stamp stamp = FirstStampOf(context.step.clock.DateAt(context.step.now));
-  for (const auto& [id, own] : OwnFallbackLogs(context.late, group.log))
-    stamp = std::max(stamp, Next(own.log.last().stamp));
-  stamp = std::max(stamp, Stamp(1));
-  group.last_write = context.late.Append(context, group.log, {{stamp, writes}});
-  group.overlay.Add({group.log.origin, context.late.Find(group.log)->log.last().seq}, writes);
-  context.groups.Touch(group.log.group);
+bool Fallback::MayHaveWritten(GroupId group, std::span<const std::string_view> keys) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end()) return false;
+  const FallbackOverlay& overlay = found->second.log.overlay();
+  return !found->second.knows_keys ||
+         std::ranges::any_of(keys, [&](std::string_view key) { return overlay.Contains(key); });
 }
 
 FallbackStatus Fallback::StatusOf(GroupId group) const {
   const auto found = groups_.find(group);
   if (found == groups_.end()) return {};
   const Group& one = found->second;
-  return {one.phase, one.is_manual, one.overlay.keys(), one.overlay.bytes()};
+  return {one.phase, one.is_manual, one.log.overlay().keys(), one.log.overlay().bytes()};
 }
 
 std::size_t Fallback::bytes() const {
   std::size_t total = 0;
-  for (const auto& [id, group] : groups_) total += group.overlay.bytes();
+  for (const auto& [id, group] : groups_) total += group.log.overlay().bytes();
   return total;
 }
 

@@ -38,6 +38,18 @@ bool IsRefusedNumber(RequestKind kind, const Payload& reply) {
   return decoded.ok() && decoded->status == CatalogueStatus::kForgotten;
 }
 
+// The service may have admitted an unpinned request in an eventual era, which waits for no late write.
+bool AwaitsLateWrites(const ReplicaContext& context, const Raft& raft,
+                      const ClientRequest& request) {
+  const bool uses_keys = request.kind == RequestKind::kWrite ||
+                         request.kind == RequestKind::kRead ||
+                         request.kind == RequestKind::kStaleRead;
+  if (uses_keys && !request.require_mode && OwesEarlierFallback(context.late, raft)) return true;
+  Token token;
+  return !request.token.empty() && Decode(request.token.bytes(), token) &&
+         LacksLateWrites(raft, context.catalogue, token);
+}
+
 void EmitOutcome(ReplicaContext& context, RequestId id, GroupId group, Outcome outcome,
                  PersistSeq after = {}) {
   after = std::max(after, context.step.boot_write);
@@ -125,9 +137,7 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   // A session's writes were made in a strong era, and their results are known in every mode.
   const Mode serves = pending.request.session != SessionId() ? Mode::kStrong : mode.mode;
   if (pending.request.require_mode.value_or(serves) != serves) return refuse(Refusal::kWrongMode);
-  if (Token token; mode.mode == Mode::kStrong && !pending.request.token.empty() &&
-                   Decode(pending.request.token.bytes(), token) &&
-                   LacksLateWrites(raft, context.catalogue, token))
+  if (mode.mode == Mode::kStrong && AwaitsLateWrites(context, raft, pending.request))
     return refuse(admission::IsPartitioned(context, raft.group()) ? Refusal::kBehind
                                                                   : Refusal::kLatePending);
   if (admission::WaitsForClock(context.step, raft, pending)) {

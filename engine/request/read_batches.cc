@@ -5,7 +5,7 @@
 
 #include "engine/kv/reply.h"
 #include "engine/kv/txn.h"
-#include "engine/request/fallback_overlay.h"
+#include "engine/request/fallback_txns.h"
 
 namespace quorate {
 namespace {
@@ -168,7 +168,7 @@ void ReadBatches::Evaluate(StepContext& step, RequestTable& table, GroupId group
     table.SetStage(pending, RequestStage::kEvaluated);
     const ClientRequest& request = pending.request;
     query.items.push_back({id, request.kind == RequestKind::kFallbackWrite
-                                   ? DeletedKeysQuery(FallbackBatchOf(request.payload))
+                                   ? FallbackWriteQuery(FallbackBatchOf(request.payload))
                                    : request.payload});
   }
   step.out.Emit(std::move(query));

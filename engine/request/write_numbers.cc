@@ -6,6 +6,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
 #include "engine/kv/v1/command_view.h"
+#include "engine/request/fallback_log.h"
 
 namespace quorate {
 namespace {
@@ -14,6 +15,15 @@ namespace {
 bool NeedsLargeRanges(const ClientRequest& request) {
   const std::optional<std::string_view> batch = TxnBatchOf(request.payload.bytes());
   return request.require_mode == Mode::kStrong && batch && HasHistoryRange(*batch);
+}
+
+// A client may retry a command of its own session through another node, so that has no place among this node's writes.
+std::optional<Submitter> SubmitterOf(const ReplicaContext& context, const Raft& raft,
+                                     const ClientRequest& request) {
+  if (!raft.late().fallback.is_allowed || request.session != SessionId()) return std::nullopt;
+  const WriterId writer = context.view().writer();
+  if (writer.boot == BootId()) return std::nullopt;
+  return Submitter{writer.origin, LastFallbackStamp(context.view(), raft)};
 }
 
 void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId session,
@@ -26,7 +36,8 @@ void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId s
     sizes->max_batch_operations *= history::kRangeKeysFactor;
   pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
   pending.payload = pending.request.payload.WithPrefix(
-      EncodeEnvelope(session, seq, {}, raft.mode().era, raft.commit(), sizes));
+      EncodeEnvelope(session, seq, {}, raft.mode().era, raft.commit(), sizes,
+                     SubmitterOf(context, raft, pending.request)));
   pending.stage = RequestStage::kReady;
 }
 

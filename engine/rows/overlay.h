@@ -37,6 +37,7 @@ struct RequestedDeletes {
   bool is_recording = false;
   bool has_range = false;
   std::vector<std::string_view> keys = {};
+  std::vector<std::string_view> plain_keys = {};  // instead, of a command with a submitter
 
   void Add(std::string_view key) {
     if (is_recording) keys.push_back(key);

@@ -196,6 +196,7 @@ bool Connection::StartsSequence(const Context& context, Sequences& sequences) {
   for (std::uint64_t number = next_; number < first_ + slots_.size(); ++number) {
     const Slot& slot = SlotOf(number);
     if (!slot.may_be_in_sequence || slot.scope != first.scope ||
+        KeyPathOf(context, slot).kind != KeyPath::Kind::kUsual ||
         !sequence.TryAdd(context, std::get<Execute>(slot.request), slot.summary, slot.footprint))
       break;
   }
@@ -262,10 +263,9 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
 
 KeyPath Connection::KeyPathOf(const Context& context, const Slot& slot) const {
   if (!UsesKeys(slot.request)) return {};
-  const Execute* const execute =
-      restore_ == RestoreId() ? std::get_if<Execute>(&slot.request) : nullptr;
   const GroupId group = slot.scope.group;
-  const KeyPath path = ChooseKeyPath(context, slot.scope, execute, TokenOf(group));
+  const KeyPath path = ChooseKeyPath(context, slot.scope, slot.request, restore_ == RestoreId(),
+                                     TokenToAwait(context.replica(), slot.scope, TokenOf(group)));
   // A read would miss the connection's own write, and a write would lose to it.
   if (path.kind == KeyPath::Kind::kFallback && IsAheadOfReplica(context, group, &LoggedAt::any))
     return {KeyPath::Kind::kRefused, Refusal::kBehind};
@@ -313,7 +313,7 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   returned_values_ += slot.values_returned = values;
   batching_in_ = options;
   write.txn = std::move(execute.txn);
-  write.seen = TokenOf(slot.scope.group);
+  write.seen = TokenToAwait(context.replica(), slot.scope, TokenOf(slot.scope.group));
   if (execute.at_least) write.at_least = Payload(Encode(*execute.at_least));
   parts.writes.Add(context, options, std::move(write), slot.footprint);
   if (execute.shows_versions && !slot.uses_fallback)
@@ -431,8 +431,10 @@ void Connection::SendReads(const Context& context, Reads& reads) {
     const Slot& earlier = SlotOf(number);
     if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.result) return;
   }
-  reads_in_flight_ = reads.Add(context, reads_, space / typical_read_bytes_,
-                               TokenOf(first.options.scope.group), typical_read_bytes_);
+  reads_in_flight_ = reads.Add(
+      context, reads_, space / typical_read_bytes_,
+      TokenToAwait(context.replica(), first.options.scope, TokenOf(first.options.scope.group)),
+      typical_read_bytes_);
 }
 
 // ---- results -------------------------------------------------------------------------------------------

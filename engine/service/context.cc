@@ -9,8 +9,12 @@ bool IsCausedBySwitch(const Context& context, const Scope& scope, const Outcome&
   if (outcome.kind != OutcomeKind::kNotApplied) return false;
   if (outcome.refusal == Refusal::kSwitching || outcome.refusal == Refusal::kLatePending)
     return true;
-  if (outcome.refusal == Refusal::kWrongEpoch) return !scope.required_mode;
   const Raft* const raft = context.replica().group(scope.group);
+  if (outcome.refusal == Refusal::kWrongEpoch) {
+    // The log also refuses a command that a fallback write has overtaken (late/submitter.h).
+    return !scope.required_mode || (scope.required_mode == Mode::kStrong && raft != nullptr &&
+                                    raft->mode().mode == Mode::kStrong && raft->late().is_open());
+  }
   if (raft == nullptr || raft->mode().mode != Mode::kEventual) return false;
   // Writes are throttled while the members catch up for a switch, and a new era takes a moment to become ready.
   if (outcome.refusal == Refusal::kBusy) return raft->mode().phase != Phase::kSteady;

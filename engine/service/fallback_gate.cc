@@ -1,13 +1,29 @@
 #include "engine/service/fallback_gate.h"
 
+#include <string_view>
+#include <vector>
+
 namespace quorate::service {
 namespace {
 
-bool MayUseFallback(const Execute& execute) {
+bool MayUseFallback(const Replica& replica, const Execute& execute) {
   return (execute.consistency == Consistency::kDefault ||
           execute.consistency == Consistency::kLocal) &&
          execute.max_lag == Duration() && execute.copies == kOneCopy && !execute.request_id &&
-         SuitsFallback(*execute.txn);
+         IsPlain(*execute.txn) &&
+         (replica.cluster_version() >= kClusterVersion7 || Summarize(*execute.txn).refreshes == 0);
+}
+
+// A range or a procedure can use any key.
+bool MayUseFallbackKeys(const Fallback& fallback, GroupId group, const Request& request) {
+  if (const auto* const watch = std::get_if<Watch>(&request))
+    return fallback.MayHaveWritten(
+        group, std::vector<std::string_view>(watch->keys.begin(), watch->keys.end()));
+  const auto* const execute = std::get_if<Execute>(&request);
+  if (execute == nullptr) return true;
+  const TxnSummary summary = Summarize(*execute->txn);
+  return summary.has_range || summary.is_history ||
+         fallback.MayHaveWritten(group, {summary.keys.data(), summary.keys.size()});
 }
 
 // An incoming snapshot may bring one.
@@ -27,15 +43,35 @@ bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token
          LacksLateWrites(*raft, replica.catalogue(), decoded);
 }
 
-KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Execute* execute,
-                      const Payload& seen) {
+// A connection's token names no fallback write of another node.
+Payload TokenToAwait(const Replica& replica, const Scope& scope, const Payload& token) {
+  Token decoded;
+  if (token.empty() || scope.required_mode ||
+      replica.fallback().StatusOf(scope.group).phase != FallbackPhase::kDraining ||
+      !Decode(token.bytes(), decoded))
+    return token;
+  const ModeState& mode = replica.group(scope.group)->mode();
+  if (mode.mode != Mode::kStrong || decoded.era != mode.era) return token;
+  Token of_log{decoded.era, {}};
+  of_log.seen.Raise(kLogOrigin, decoded.seen.Of(kLogOrigin));
+  return Payload(Encode(of_log));
+}
+
+KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request& request,
+                      bool may_fall_back, const Payload& seen) {
   const Replica& replica = context.replica();
+  const auto* const execute = std::get_if<Execute>(&request);
   switch (scope.required_mode ? FallbackPhase::kOff
                               : replica.fallback().StatusOf(scope.group).phase) {
     case FallbackPhase::kActive:
-      if (execute != nullptr && MayUseFallback(*execute)) return {KeyPath::Kind::kFallback};
+      if (may_fall_back && execute != nullptr && MayUseFallback(replica, *execute))
+        return {KeyPath::Kind::kFallback};
       return {KeyPath::Kind::kRefused, Refusal::kNeedsQuorum};
     case FallbackPhase::kDraining:
+      if (!MayUseFallbackKeys(replica.fallback(), scope.group, request)) {
+        SOMETIMES(true, "fallback.served_during_drain");
+        break;
+      }
       SOMETIMES(true, "fallback.waited_for_drain");
       return {KeyPath::Kind::kWait, Refusal::kLatePending};
     case FallbackPhase::kBlocked:

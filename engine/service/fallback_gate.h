@@ -2,6 +2,7 @@
 //
 // Model: it decides before the request joins a batch, so a batch never mixes the two paths, and no write changes its path
 //   once it has been sent. A connection that is pinned to a mode never uses fallback, and waits only for its own tokens.
+//   Any other waits for this node's fallback writes of its keys, and for the other late writes that its token names.
 #pragma once
 #include <cstdint>
 
@@ -15,9 +16,11 @@ struct KeyPath {
   Refusal refusal = Refusal::kNone;  // of kWait: once the request has timed out
 };
 
-// `execute`: nullptr if the request cannot use fallback. `seen`: the connection's token.
-KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Execute* execute,
-                      const Payload& seen);
+// `may_fall_back`: as far as its connection is concerned. `seen`: the result of `TokenToAwait`.
+KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request& request,
+                      bool may_fall_back, const Payload& seen);
+// What a connection's requests wait for of its token: not for the fallback writes that `ChooseKeyPath` tells apart by key.
+Payload TokenToAwait(const Replica& replica, const Scope& scope, const Payload& token);
 // Whether a request can have late writes to wait for. An eventual era only lists them.
 bool MayAwaitLateWrites(const Replica& replica, GroupId group);
 // Whether the encoded token names late writes that this node has not decided.

@@ -90,9 +90,10 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
   const SizeLimits sizes = path == WritePath::kLegacy ? kv.sizes() : kv.txn_sizes();
   const std::size_t max_bytes = std::min(context.limits.max_batch_bytes, sizes.max_batch_bytes);
   const std::size_t max_values = kTxnReplyFactor * sizes.max_batch_bytes / kv.max_value_bytes;
-  // The entry of an eventual era repeats each value that it refreshes.
-  const std::size_t refreshes =
-      path == WritePath::kEventual ? open->refreshes + write.summary.refreshes : 0;
+  // An origin entry repeats each value that it refreshes.
+  const std::size_t refreshes = path == WritePath::kEventual || options.uses_fallback
+                                    ? open->refreshes + write.summary.refreshes
+                                    : 0;
   return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
          open->writes.size() < context.limits.max_batch_txns &&
          open->bytes + write.bytes <= max_bytes &&

@@ -86,7 +86,7 @@ void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
   out.Array(report.records.size());
   for (const Conflict& record : report.records) {
     const bool is_late = record.late != LateReason::kNotLate;
-    out.Map(is_late ? 6 : 4);
+    out.Map(is_late ? 7 : 4);
     WriteField("key", record.key, out);
     out.Bulk("loser");
     WriteConflictWrite(conflicts, record.loser, out);
@@ -96,6 +96,7 @@ void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
     if (!is_late) continue;
     WriteField("late", NameOf(record.late), out);
     WriteField("expires_ms", conflicts.clock.ToCalendar(record.expiry_ms), out);
+    WriteField("refresh", record.is_refresh, out);
   }
   out.Bulk("members");
   out.Array(report.members.size());

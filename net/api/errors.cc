@@ -455,12 +455,13 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
       return Error(ErrorCode::kClusterDown,
                    absl::StrCat("NOQUORUM ", in,
                                 ": not applied: this node is in fallback, which serves only key "
-                                "reads, plain puts and deletes; try another node"));
+                                "reads, plain puts, deletes and TTL changes; try another node"));
     case Refusal::kFallbackFull:
-      return Error(ErrorCode::kNoSpace,
-                   absl::StrCat(in,
-                                ": not applied: this node's memory for fallback writes is full; "
-                                "restore the quorum or try another node"));
+      return Error(
+          ErrorCode::kNoSpace,
+          absl::StrCat(in,
+                       ": not applied: this node's memory for fallback writes is full; "
+                       "restore the quorum, raise fallback_memory_mb or try another node"));
     case Refusal::kLatePending:
       return Error(ErrorCode::kTryAgain,
                    absl::StrCat("BEHIND ", in,

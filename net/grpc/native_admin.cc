@@ -221,6 +221,7 @@ v1::ConflictsResponse ConflictsMessage(const api::Conflicts& conflicts) {
     if (record.value) out.set_value(*record.value);
     if (record.late != LateReason::kNotLate) out.set_late(NameOf(record.late));
     out.set_expires_at_ms(conflicts.clock.ToCalendar(record.expiry_ms));
+    out.set_refresh(record.is_refresh);
   }
   response.set_late_listed(conflicts.report.late_listed);
   response.set_late_cleared(conflicts.report.late_cleared);

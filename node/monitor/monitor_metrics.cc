@@ -106,7 +106,7 @@ void WriteLateMetrics(const NodeContext& node, Page& page) {
   for (const auto& [label, late] : used) page.Add(label, late.list_bytes);
   page.Begin("fallback_limit_bytes", "gauge",
              "Limit on the memory of fallback writes, in all namespaces together.");
-  page.Add("", node.settings.engine.max_fallback_bytes);
+  page.Add("", node.settings.fallback_memory_mb << 20);
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "sim/check/late_writes.h"
+#include "sim/check/own_writes.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -90,6 +90,13 @@ void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitt
   pending.push_back(std::move(submitted));
 }
 
+void ConnectionCheck::OnCommitted(GroupId group, Index index, const Entry& entry) {
+  ledger_.OnCommitted(group, index, entry);
+  const ReferenceModel* const model = serial_.model(group);
+  if (cluster_.own_writes != nullptr && model != nullptr)
+    cluster_.own_writes->OnCommitted(group, index, entry, *model);
+}
+
 void ConnectionCheck::OnClusterTime(std::uint32_t client, std::uint64_t now_ms) {
   for (SubmittedRequest& submitted : connections_[client].pending) {
     submitted.earliest_ms = std::min(submitted.earliest_ms, now_ms);
@@ -148,7 +155,9 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
                                                ? LocateFallback(submitted, result)
                                                : results_.Locate(submitted, result);
   if (!point) return;
-  const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure());
+  // In fallback, a refresh of an absent key has no entry.
+  const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure()) &&
+                      !(point->by_fallback && point->dot == OriginAt{});
   Finished later{std::move(submitted), *point, writes, std::nullopt};
   if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
   if (shape.history_keys)
@@ -188,7 +197,7 @@ std::optional<SerialPoint> ConnectionCheck::LocateFallback(const SubmittedReques
 void ConnectionCheck::CheckLateWrites(const Connection& connection, const Finished& later,
                                       const service::Result& result) const {
   const SubmittedRequest& submitted = later.submitted;
-  cluster_.late->CheckOwnWrites(submitted, result);
+  cluster_.late->CheckOwnWrites(submitted, later.keys, result);
   if (submitted.at_least) cluster_.late->CheckToken(submitted, result, *submitted.at_least);
   for (const Finished& earlier : connection.finished) {
     if (earlier.writes && earlier.point.dot != OriginAt{} &&
@@ -255,6 +264,10 @@ void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const serv
   if (!submitted.id && (refusal == Refusal::kSwitching ||
                         (refusal == Refusal::kWrongEpoch && !request.required_mode)))
     expect(now >= submitted.timeout_at, " before the request timeout");
+  if (refusal == Refusal::kLatePending && cluster_.late != nullptr && !request.is_procedure() &&
+      !shape.has_unnamed_keys && !shape.is_history)
+    cluster_.late->CheckWait(submitted,
+                             std::set<std::string>(shape.keys.begin(), shape.keys.end()));
   if (refusal == Refusal::kWrongMode)
     expect(!SuitsEveryMode(submitted, shape), ", but both modes serve it");
   if (result.failure == service::Failure::kNeedsVersion4)

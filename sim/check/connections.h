@@ -23,6 +23,7 @@
 namespace quorate::sim {
 
 class LateWriteCheck;
+class OwnWritesCheck;
 
 class ConnectionCheck {
  public:
@@ -38,6 +39,7 @@ class ConnectionCheck {
     Duration request_timeout = {};
     Duration election_timeout = {};  // the longest
     LateWriteCheck* late = nullptr;
+    OwnWritesCheck* own_writes = nullptr;
   };
   ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
                   Cluster cluster);
@@ -52,9 +54,7 @@ class ConnectionCheck {
   void OnStalled(std::uint32_t client);
   // The outcomes of its pending requests stay unknown.
   void OnClosed(std::uint32_t client) { connections_.erase(client); }
-  void OnCommitted(GroupId group, Index index, const Entry& entry) {
-    ledger_.OnCommitted(group, index, entry);
-  }
+  void OnCommitted(GroupId group, Index index, const Entry& entry);
   void OnRoundRun(const std::shared_ptr<const RoundRun>& run) { ledger_.OnRoundRun(run); }
   void OnEnd() { ledger_.OnEnd(); }
 

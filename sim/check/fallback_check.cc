@@ -15,19 +15,11 @@ bool IsPlainRequest(const SubmittedRequest& submitted) {
   using Kind = ConnectionRequest::Kind;
   using Level = ConnectionRequest::Level;
   const ConnectionRequest& request = submitted.request;
-  const Txn txn = DecodedTxn(request.txn);
-  const bool writes = ShapeOf(txn).writes;
-  const auto is_plain = [writes](const TxnOp& op) {
-    if (!writes) return std::holds_alternative<GetOp>(op);
-    if (const auto* const put = std::get_if<PutOp>(&op)) return put->ttl.kind != Ttl::Kind::kKeep;
-    return std::holds_alternative<DeleteOp>(op) || std::holds_alternative<VersionOp>(op);
-  };
   const bool has_plain_options =
       (request.kind != Kind::kWrite || request.count == 1) && request.span_ns == 0 &&
       (request.level == Level::kDefault || request.level == Level::kLocal);
   return !request.required_mode && !submitted.id && !request.is_procedure() &&
-         request.kind != Kind::kWatch && has_plain_options && txn.compares.empty() &&
-         std::ranges::all_of(txn.then, is_plain);
+         request.kind != Kind::kWatch && has_plain_options && IsPlainTxn(DecodedTxn(request.txn));
 }
 
 }  // namespace
@@ -52,12 +44,112 @@ void FallbackCheck::OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& ap
                                          " after entry ", log->entries.size());
                    });
   for (const OriginEntry& entry : append.entries) {
-    Logged& logged = log->entries.emplace_back(Logged{entry, {}, seq});
+    verdicts_.Expect(
+        Check::kLateIsKept, std::exchange(log->expired_ms, 0) <= MillisOf(entry.stamp), [&] {
+          return absl::StrCat("n", node.value(), " g", era.group.value(),
+                              ": a compaction has left out a key that had not expired");
+        });
+    Logged logged{entry, {}, seq, 0, verdicts_.event()};
     EventualWrites writes;
     DecodeWrites(entry.payload.bytes(), writes);
-    for (const EventualWrite& write : writes)
-      logged.writes[std::string(write.key)] = {KeyWriteOf(write), write.replaced};
+    for (const EventualWrite& write : writes) {
+      const std::string key(write.key);
+      logged.writes[key] = {
+          KeyWriteOf(write),  write.replaced, false, StampOfFallback(write, entry.stamp), false,
+          write.value_version};
+      const Write* const last = LastWrite(*log, key);
+      logged.writes[key].is_put =
+          !write.is_refresh && (last == nullptr || last->write.value != write.value);
+      logged.is_copy |= !write.seen.empty();
+      if (!write.seen.empty()) CheckCopy(*log, key, logged.writes[key]);
+    }
+    logged.awaits_reply = !logged.is_copy && !writes.empty();
+    log->entries.push_back(std::move(logged));
   }
+}
+
+const FallbackCheck::Write* FallbackCheck::LastWrite(const Log& newest,
+                                                     const std::string& key) const {
+  for (auto log = logs_.rbegin(); log != logs_.rend(); ++log) {
+    if (log->era != newest.era || log->node != newest.node) continue;
+    for (auto logged = log->entries.rbegin(); logged != log->entries.rend(); ++logged) {
+      if (const auto write = logged->writes.find(key); write != logged->writes.end())
+        return &write->second;
+    }
+  }
+  return nullptr;
+}
+
+// A copy repeats the node's last write of its key. A put that has expired may become a delete.
+void FallbackCheck::CheckCopy(const Log& newest, const std::string& key, const Write& copy) {
+  const Write* const last = LastWrite(newest, key);
+  if (last != nullptr && last->may_be_unreadable) return;
+  const bool is_same =
+      last != nullptr && last->base == copy.base && last->made == copy.made &&
+      last->refreshes == copy.refreshes &&
+      (last->write == copy.write || (last->write.expiry_ms != 0 && !copy.write.value));
+  verdicts_.Expect(Check::kFallbackResult, is_same, [&] {
+    return absl::StrCat("n", newest.node.value(), " g", newest.era.group.value(),
+                        ": a compaction changes the fallback write of ", RenderBytes(key));
+  });
+}
+
+std::uint64_t FallbackCheck::AppendedAt(EraId era, NodeId node, Stamp stamp) const {
+  for (const Log& log : logs_) {
+    if (log.era != era || log.node != node) continue;
+    for (const Logged& logged : log.entries) {
+      if (logged.entry.stamp == stamp) return logged.appended_at;
+    }
+  }
+  return 0;
+}
+
+const FallbackCheck::Logged* FallbackCheck::Find(EraId era, OriginAt dot) const {
+  for (const Log& log : logs_) {
+    if (log.era == era && log.origin == dot.origin && dot.seq != OriginSeq() &&
+        dot.seq.value() <= log.entries.size())
+      return &log.entries[dot.seq.value() - 1];
+  }
+  return nullptr;
+}
+
+bool FallbackCheck::OnCompacted(NodeId node, EraId era, OriginAt dot, OriginAt upto,
+                                const ReferenceModel& model) {
+  Logged* deleted = nullptr;
+  Log* newest = nullptr;
+  std::map<std::string, std::pair<OriginAt, Logged*>> last;  // that is durable
+  for (Log& log : logs_) {
+    for (std::size_t i = 0; log.era == era && log.node == node && i < log.entries.size(); ++i) {
+      const OriginAt at{log.origin, OriginSeq(i + 1)};
+      Logged& logged = log.entries[i];
+      if (at == dot) deleted = &logged;
+      newest = &log;
+      if (logged.unsynced != PersistSeq()) continue;
+      for (const auto& write : logged.writes) last[write.first] = {at, &logged};
+    }
+  }
+  if (deleted == nullptr || deleted->unsynced != PersistSeq()) return false;
+  OriginAt into;
+  for (const auto& [key, write] : deleted->writes) {
+    const auto& [at, logged] = last.at(key);
+    if (at > upto) {
+      into = std::max(into, at);
+      // It has inherited the promise.
+      if (logged->acknowledged_at == 0) logged->acknowledged_at = verdicts_.event();
+      continue;
+    }
+    Write& final_write = logged->writes.at(key);
+    final_write.is_forgotten = true;
+    const Index base(final_write.base.ord);
+    const ModelRows stored =
+        base < model.horizon() ? ModelRows() : model.RowsFor({{}, {GetOp{key}}, {}}, base);
+    if (write.may_be_unreadable) continue;
+    const std::uint64_t stored_ms = stored.empty() ? 1 : stored.begin()->second.expiry_ms;
+    if (stored_ms == 0 || final_write.write.expiry_ms == 0) return false;
+    newest->expired_ms = std::max({newest->expired_ms, stored_ms, final_write.write.expiry_ms});
+  }
+  deleted->compacted_into = into;
+  return true;
 }
 
 void FallbackCheck::OnDurable(NodeId node, PersistSeq upto) {
@@ -73,8 +165,10 @@ void FallbackCheck::OnDurable(NodeId node, PersistSeq upto) {
 void FallbackCheck::OnCrash(NodeId node, PersistSeq surviving) {
   OnDurable(node, surviving);
   for (Log& log : logs_) {
-    if (log.node == node)
-      std::erase_if(log.entries, [](const Logged& one) { return one.unsynced != PersistSeq(); });
+    if (log.node != node) continue;
+    std::erase_if(log.entries, [](const Logged& one) { return one.unsynced != PersistSeq(); });
+    for (Logged& logged : log.entries) logged.awaits_reply = false;
+    log.is_closed = true;
   }
 }
 
@@ -134,21 +228,25 @@ void FallbackCheck::OnReply(NodeId node, GroupId group, RequestKind kind, const 
       [&] { return where() + "serves by fallback, which is not allowed"; });
   const auto [log, seq] = NamedBy(node, group, outcome);
   const bool writes = kind == RequestKind::kFallbackWrite;
-  const bool is_durable =
-      log == nullptr ? !writes : log->entries[seq.value() - 1].unsynced == PersistSeq();
+  const bool is_durable = log == nullptr || log->entries[seq.value() - 1].unsynced == PersistSeq();
   verdicts_.Expect(Check::kFallbackResult, is_durable, [&] {
     return where() + "shows or acknowledges a fallback write that is not on its disk";
   });
   if (log == nullptr || !writes) return;
   Logged& logged = log->entries[seq.value() - 1];
+  if (!std::exchange(logged.awaits_reply, false))
+    return;  // the batch has only refreshed absent keys
   logged.acknowledged_at = std::max<std::uint64_t>(verdicts_.event(), 1);
   for (const auto& one : logged.writes) {
     const Write* const before =
         InOverlay(log, OriginSeq(seq.value() - 1), one.first, outcome.serial, model);
     if (before != nullptr && before->may_be_unreadable) continue;
-    const Version seen =
-        before == nullptr ? Version{log->era.era, outcome.serial.value(), 0xffff} : before->base;
-    verdicts_.Expect(Check::kFallbackBase, one.second.base == seen, [&] {
+    const Version applied{log->era.era, outcome.serial.value(), 0xffff};
+    const Version seen = before == nullptr ? applied : before->base;
+    // A compaction may have forgotten the key, and the node has then shown the stored row.
+    const bool is_right = one.second.base == seen ||
+                          (before != nullptr && before->is_forgotten && one.second.base == applied);
+    verdicts_.Expect(Check::kFallbackBase, is_right, [&] {
       return absl::StrCat(where(), "a fallback write of ", RenderBytes(one.first), " has the base ",
                           one.second.base.ord, ", but its node showed that key as of index ",
                           seen.ord);
@@ -170,7 +268,13 @@ OriginAt FallbackCheck::OnResult(const SubmittedRequest& submitted, const servic
   if (told == nullptr || told->status != ReplyStatus::kOk) return {};
   const Txn txn = DecodedTxn(submitted.request.txn);
   if (!ShapeOf(txn).writes) CheckRead(submitted, result, model);
-  if (log == nullptr) return {};
+  const auto is_ok = [&](const TxnOp& op) {
+    const auto place = static_cast<std::size_t>(&op - txn.then.data());
+    return !std::holds_alternative<GetOp>(op) && !std::holds_alternative<VersionOp>(op) &&
+           (!std::holds_alternative<ExpireOp>(op) ||
+            told->results.at(place).status == OpStatus::kOk);
+  };
+  if (log == nullptr || (ShapeOf(txn).writes && std::ranges::none_of(txn.then, is_ok))) return {};
   const auto& stored = log->entries[seq.value() - 1].writes;
   for (const auto& write : RunReferenceTxn(txn, {}, {}).writes)
     expect(Check::kFallbackResult, stored.contains(write.first), "its entry lacks one of its keys");
@@ -187,7 +291,7 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   for (const ReplyRow& row : RowsSeenBy(txn, std::get<TxnResult>(result.body))) {
     KeyWrite due{row.key};
     if (const Write* const own = InOverlay(log, seq, row.key, applied, model)) {
-      if (own->may_be_unreadable) continue;
+      if (own->may_be_unreadable || (own->is_forgotten && rows.contains(row.key))) continue;
       due = own->write;
     } else if (const auto stored = rows.find(row.key); stored != rows.end()) {
       due = {row.key, stored->second.value, stored->second.expiry_ms};
@@ -203,6 +307,21 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   }
 }
 
+std::optional<ModelRows> FallbackCheck::RowsBefore(const Log* log, OriginSeq next, const Txn& txn,
+                                                   Index applied,
+                                                   const ReferenceModel& model) const {
+  if (applied < model.horizon() || applied > model.applied()) return std::nullopt;
+  ModelRows rows = model.RowsFor(txn, applied);
+  for (const std::string& key : ShapeOf(txn).keys) {
+    const Write* const own = InOverlay(log, OriginSeq(next.value() - 1), key, applied, model);
+    if (own == nullptr) continue;
+    if (own->may_be_unreadable || own->is_forgotten) return std::nullopt;
+    rows.erase(key);
+    if (own->write.value) rows[key] = {*own->write.value, own->base, own->write.expiry_ms};
+  }
+  return rows;
+}
+
 std::size_t FallbackCheck::EntriesThatPut(GroupId group, const std::string& key,
                                           const std::string& value) const {
   std::size_t count = 0;
@@ -211,7 +330,9 @@ std::size_t FallbackCheck::EntriesThatPut(GroupId group, const std::string& key,
     for (const std::vector<Logged>* entries : {&log.entries, &log.forgotten}) {
       for (const Logged& logged : *entries) {
         const auto write = logged.writes.find(key);
-        if (write != logged.writes.end() && write->second.write.value == value) ++count;
+        if (write != logged.writes.end() && write->second.write.value == value && !logged.is_copy &&
+            write->second.is_put)
+          ++count;
       }
     }
   }
@@ -225,27 +346,51 @@ void FallbackContentCheck::OnRequests(NodeId node, const ClientRequests& request
   }
 }
 
-void FallbackContentCheck::OnReply(NodeId node, RequestId id, const Outcome& outcome) {
+// Whether a key with an expiry time was still there depends on the node's clock, so each refresh says that itself.
+void FallbackContentCheck::OnReply(NodeId node, RequestId id, const Outcome& outcome,
+                                   absl::FunctionRef<const ReferenceModel*(GroupId)> model_of) {
   const auto taken = writes_.extract({node, id});
   if (taken.empty() || !outcome.by_fallback || outcome.kind != OutcomeKind::kDone) return;
   const ClientRequest& request = taken.mapped();
   TxnBatch batch;
   Token token;
+  std::vector<TxnResult> results;
   DecodeTxnBatch(TxnBatchOf(request.payload.bytes()).value_or(""), batch);
   Decode(outcome.token.bytes(), token);
+  DecodeTxnResults(ResultsOf(outcome.result.bytes()), results);
+  const auto log = std::ranges::find_if(fallback_.logs(), [&](const FallbackCheck::Log& one) {
+    const std::uint64_t seq = token.seen.Of(one.origin).value();
+    return one.era == EraId{request.group, token.era} && seq > 0 && seq <= one.entries.size();
+  });
+  const FallbackCheck::Log* const own = log == fallback_.logs().end() ? nullptr : &*log;
+  const OriginSeq seq = own == nullptr ? OriginSeq(1) : token.seen.Of(own->origin);
   std::map<std::string, KeyWrite> due;
-  for (const Txn& txn : batch.txns) {
-    for (const auto& [key, row] : RunReferenceTxn(txn, {}, {.clock = batch.clock}).writes)
+  for (std::size_t i = 0; i < batch.txns.size(); ++i) {
+    const Txn& txn = batch.txns[i];
+    ModelRows rows;
+    for (std::size_t j = 0; i < results.size() && j < results[i].results.size(); ++j) {
+      const auto* const refresh = std::get_if<ExpireOp>(&txn.then[j]);
+      if (refresh == nullptr || results[i].results[j].status != OpStatus::kOk) continue;
+      const std::string key(refresh->key);
+      if (const auto earlier = due.find(key); earlier != due.end()) {
+        if (earlier->second.value)
+          rows[key] = {*earlier->second.value, {}, earlier->second.expiry_ms};
+        continue;
+      }
+      auto shown = fallback_.RowsBefore(own, seq, {{}, {GetOp{key}}, {}}, outcome.serial,
+                                        *model_of(request.group));
+      if (!shown) return;
+      rows.merge(*shown);
+    }
+    for (const auto& [key, row] : RunReferenceTxn(txn, rows, {.clock = batch.clock}).writes)
       due[key] = row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key};
   }
-  const bool is_stored = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
-    const std::uint64_t seq = token.seen.Of(log.origin).value();
-    return log.era == EraId{request.group, token.era} && seq > 0 && seq <= log.entries.size() &&
-           std::ranges::equal(log.entries[seq - 1].writes, due,
-                              [](const auto& stored, const auto& wanted) {
-                                return stored.second.write == wanted.second;
-                              });
-  });
+  const bool is_stored =
+      due.empty() ||
+      (own != nullptr && std::ranges::equal(own->entries[seq.value() - 1].writes, due,
+                                            [](const auto& stored, const auto& wanted) {
+                                              return stored.second.write == wanted.second;
+                                            }));
   verdicts_.Expect(Check::kFallbackResult, is_stored, [&] {
     return absl::StrCat("n", node.value(), " g", request.group.value(), ": the fallback entry ",
                         Render(token.seen), " differs from the writes that it acknowledges");

@@ -5,10 +5,12 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "sim/check/request_results.h"
 
 namespace quorate::sim {
@@ -19,12 +21,21 @@ class FallbackCheck {
     KeyWrite write;
     Version base;
     bool may_be_unreadable = false;
+    Stamp made = {};
+    bool is_forgotten = false;  // it has expired, and a compaction has not repeated it
+    Version refreshes = {};     // of a refresh: the version of its value
+    bool is_put = true;  // false: it may only give its node's earlier value another expiry time
   };
   struct Logged {
     OriginEntry entry;
     std::map<std::string, Write> writes;
     PersistSeq unsynced;                // 0: it is durable
     std::uint64_t acknowledged_at = 0;  // an event; 0: not yet
+    std::uint64_t appended_at = 0;      // an event
+    bool is_copy = false;               // a compaction has repeated earlier writes in it
+    bool awaits_reply = true;
+    // It was deleted without a verdict. This is the last entry that has taken the place of one of its writes; {}: all have expired.
+    std::optional<OriginAt> compacted_into = {};
   };
   struct Log {
     EraId era;
@@ -33,6 +44,9 @@ class FallbackCheck {
     std::vector<Logged> entries = {};
     // By an old copy of the disk. A sequence number then names several entries, so a cursor does not tell what the overlay holds.
     std::vector<Logged> forgotten = {};
+    bool is_closed = false;  // its boot has ended
+    // A compaction has taken this time for past. The next entry shows the node's clock.
+    std::uint64_t expired_ms = 0;
   };
 
   explicit FallbackCheck(Verdicts& verdicts) : verdicts_(verdicts) {}
@@ -51,7 +65,20 @@ class FallbackCheck {
   OriginAt OnResult(const SubmittedRequest& submitted, const service::Result& result,
                     const ReferenceModel& model);
 
+  // The node deletes this undecided entry. Returns whether each of its writes is overwritten or repeated by a durable entry after
+  // `upto`, or has expired and hides nothing.
+  bool OnCompacted(NodeId node, EraId era, OriginAt dot, OriginAt upto,
+                   const ReferenceModel& model);
+
   const std::vector<Log>& logs() const { return logs_; }
+  // The event at which the node made its fallback entry with this timestamp; 0: it made none.
+  std::uint64_t AppendedAt(EraId era, NodeId node, Stamp stamp) const;
+  // nullptr: it is no fallback entry.
+  const Logged* Find(EraId era, OriginAt dot) const;
+  // What the node shows of the transaction's keys at that index, before entry `next` of this log; nullptr: it has no log.
+  // nullopt: that is not known.
+  std::optional<ModelRows> RowsBefore(const Log* log, OriginSeq next, const Txn& txn, Index applied,
+                                      const ReferenceModel& model) const;
   // How many entries put this value under this key.
   std::size_t EntriesThatPut(GroupId group, const std::string& key, const std::string& value) const;
 
@@ -61,6 +88,9 @@ class FallbackCheck {
   // The last write of the key up to `last` that has no verdict at `applied`.
   const Write* InOverlay(const Log* newest, OriginSeq last, const std::string& key, Index applied,
                          const ReferenceModel& model) const;
+  // Of the node of this log, in its era.
+  const Write* LastWrite(const Log& newest, const std::string& key) const;
+  void CheckCopy(const Log& log, const std::string& key, const Write& copy);
   void CheckRead(const SubmittedRequest& submitted, const service::Result& result,
                  const ReferenceModel& model);
 
@@ -75,7 +105,9 @@ class FallbackContentCheck {
       : verdicts_(verdicts), fallback_(fallback) {}
 
   void OnRequests(NodeId node, const ClientRequests& requests);
-  void OnReply(NodeId node, RequestId id, const Outcome& outcome);
+  // `model`: of the request's namespace.
+  void OnReply(NodeId node, RequestId id, const Outcome& outcome,
+               absl::FunctionRef<const ReferenceModel*(GroupId)> model);
 
  private:
   Verdicts& verdicts_;

@@ -220,9 +220,16 @@ constexpr CheckRow kCheckRows[] = {
      "a node keeps an acknowledged late write, and its debt, until the write is decided"},
     {Check::kLateIsSeen, "LATE-4",
      "a request waits for the late writes that its client has seen, and an unpinned one for "
-     "its node's fallback writes"},
+     "its node's fallback writes of its keys"},
+    {Check::kOwnWritesStand, "LATE-5",
+     "if nobody else has touched a key, it ends as its own node's clients last saw it; a late "
+     "write undoes no other strong write that it has not seen"},
+    {Check::kHealingStopsNoRequest, "LATE-6",
+     "while fallback writes drain, an unpinned request without a token waits only if fallback has "
+     "written one of its keys"},
     {Check::kFallbackScope, "FALLBACK-1",
-     "fallback serves only where it is allowed, and only key reads, plain puts and deletes of "
+     "fallback serves only where it is allowed, and only key reads, plain puts, deletes and "
+     "refreshes of "
      "unpinned connections"},
     {Check::kFallbackResult, "FALLBACK-2",
      "fallback stores what it acknowledges, and shows the applied state under the node's "

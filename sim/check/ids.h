@@ -84,6 +84,8 @@ enum class Check : std::uint8_t {
   kLateVerdict,
   kLateIsKept,
   kLateIsSeen,
+  kOwnWritesStand,
+  kHealingStopsNoRequest,
   kFallbackScope,
   kFallbackResult,
   kFallbackBase,

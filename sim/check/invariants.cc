@@ -5,7 +5,7 @@
 #include "sim/check/era_rows.h"
 #include "sim/check/expiry.h"
 #include "sim/check/invariants/checkers.h"
-#include "sim/check/late_writes.h"
+#include "sim/check/own_writes.h"
 #include "sim/check/steps/step_checks.h"
 #include "sim/check/timestamp_lag.h"
 #include "sim/check/upgrade.h"
@@ -19,6 +19,7 @@ struct Invariants::Parts : Checkers {
         conflicts(verdicts, eras, options.kv),
         late_writes(verdicts, eras),
         fallback_contents(verdicts, late_writes.fallback()),
+        own_writes(verdicts, late_writes),
         expiry(verdicts, options.era.clock.bound),
         steps(verdicts, eras),
         timestamp_lag(verdicts, options.era.clock.bound),
@@ -30,6 +31,7 @@ struct Invariants::Parts : Checkers {
   ConflictCheck conflicts;
   LateWriteCheck late_writes;
   FallbackContentCheck fallback_contents;
+  OwnWritesCheck own_writes;
   ExpiryCheck expiry;
   StepChecks steps;
   TimestampLagCheck timestamp_lag;
@@ -90,6 +92,14 @@ void Invariants::OnStep(NodeId id, const Replica& replica, const Input* input,
     ViewOf(*raft, views[count++]);
   }
   OnStepViews(id, std::span(views.data(), count), ViewOf(replica), input, effects);
+  const auto* const requests = std::get_if<ClientRequests>(input);
+  if (requests != nullptr && parts_->late_writes.is_used() &&
+      replica.cluster_version() >= kClusterVersion7) {
+    for (const ClientRequest& request : requests->requests) {
+      if (const Raft* const raft = replica.group(request.group))
+        parts_->own_writes.OnRequest(id, request, raft->applied());
+    }
+  }
   const TimestampLagCheck::Step step{id, parts_->cluster.now_ns, parts_->expiry.drift_ppm()};
   const auto* const frame = std::get_if<FrameReceived>(input);
   if (frame != nullptr && frame->session == replica.peers().SessionOf(frame->from))
@@ -115,6 +125,7 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
 void Invariants::OnCrash(NodeId id, PersistSeq surviving) {
   parts_->OnCrash(parts_->At(id), surviving);
   parts_->late_writes.fallback().OnCrash(id, surviving);
+  parts_->own_writes.OnCrash(id);
 }
 
 void Invariants::OnWiped(NodeId id) {
@@ -192,7 +203,9 @@ FrameLabel Invariants::LabelOf(NodeId from, NodeId to) {
 
 void Invariants::OnReplyLeft(NodeId id, RequestId request, const Outcome& outcome) {
   parts_->eras.OnReply(id, request, outcome);
-  parts_->fallback_contents.OnReply(id, request, outcome);
+  parts_->fallback_contents.OnReply(
+      id, request, outcome, [this](GroupId group) { return parts_->late_writes.ModelOf(group); });
+  parts_->own_writes.OnReply(id, request);
   parts_->standings.OnReply(id, request, outcome);
   parts_->requests.OnReplyLeft(id, request, outcome);
 }
@@ -218,6 +231,7 @@ bool Invariants::has_any_diverged() const { return !parts_->snapshots.diverged()
 Eras& Invariants::eras() { return parts_->eras; }
 EraRowsCheck& Invariants::era_rows() { return parts_->era_rows; }
 ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
+OwnWritesCheck& Invariants::own_writes() { return parts_->own_writes; }
 LateWriteCheck& Invariants::late_writes() { return parts_->late_writes; }
 Dates& Invariants::dates() { return parts_->dates; }
 ExpiryCheck& Invariants::expiry() { return parts_->expiry; }

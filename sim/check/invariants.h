@@ -30,6 +30,7 @@ class EraRowsCheck;
 class Eras;
 class ExpiryCheck;
 class LateWriteCheck;
+class OwnWritesCheck;
 class StepChecks;
 class UpgradeCheck;
 class Verdicts;
@@ -110,6 +111,7 @@ class Invariants {
   EraRowsCheck& era_rows();
   ConflictCheck& conflicts();
   LateWriteCheck& late_writes();
+  OwnWritesCheck& own_writes();
   Dates& dates();
   ExpiryCheck& expiry();
   StepChecks& steps();

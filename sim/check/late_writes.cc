@@ -21,6 +21,11 @@ bool IsRestoredLog(const FallbackCheck& fallback, EraId era, WriterId origin) {
   });
 }
 
+bool WritesAny(const FallbackCheck::Logged& logged, const LateWriteCheck::Keys& keys) {
+  return std::ranges::any_of(logged.writes,
+                             [&](const auto& one) { return !keys || keys->contains(one.first); });
+}
+
 std::string RenderLate(const LateModel::Summary& summary) {
   std::string text =
       absl::StrCat(summary.applied, " applied, ", summary.listed, " listed, fallback ",
@@ -53,6 +58,7 @@ void LateWriteCheck::OnRestored(NodeId node, GroupId group,
   restored_.insert(node);
   std::erase_if(trimmed_, [node](const auto& one) { return std::get<NodeId>(one.first) == node; });
   restored_groups_.insert(group);
+  for (const RecoveredOrigin& log : logs) deleted_.erase({{group, log.era}, log.origin});
   fallback_.OnRestored(node, group, logs);
   if (model != nullptr) OnCommitted(group, *model);
 }
@@ -116,7 +122,7 @@ std::vector<Eras::Owed> LateWriteCheck::AcknowledgedIn(EraId era) const {
   std::vector<Eras::Owed> entries = eras_.OutsideCut(era);
   for (const FallbackCheck::Log& log : fallback_.logs()) {
     for (std::size_t i = 0; log.era == era && i < log.entries.size(); ++i) {
-      if (log.entries[i].acknowledged_at != 0)
+      if (log.entries[i].acknowledged_at != 0 && !log.entries[i].compacted_into)
         entries.push_back(
             {{log.origin, OriginSeq(i + 1)}, log.entries[i].entry, log.node, {log.node}});
     }
@@ -143,6 +149,9 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
         owed.dot.seq <= trimmed->second)
       continue;
     const std::optional<Index> verdict = VerdictOf(era, owed);
+    if (last && (!verdict || *verdict > upto) &&
+        fallback_.OnCompacted(node, era, owed.dot, *last, *group->model))
+      continue;
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
       return absl::StrCat("n", node.value(), " ", how, ", but the acknowledged ",
@@ -165,6 +174,7 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
   } else if (const auto* const log = std::get_if<DeleteOrigin>(&record)) {
     CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, kWholeLog},
                   flushed(log->group), "deletes its log");
+    deleted_.emplace(EraId{log->group, log->era}, log->origin);
   } else if (const auto* const drop = std::get_if<DropEra>(&record)) {
     CheckReleased(node, {drop->group, drop->era}, std::nullopt, flushed(drop->group),
                   "drops its logs");
@@ -215,7 +225,9 @@ std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group)
     }
   }
   for (const FallbackCheck::Log& log : fallback_.logs()) {
+    // A compaction deletes the logs of earlier boots whole.
     if (log.node == node && log.era.group == group && model.now().Allows(log.era.era) &&
+        !deleted_.contains({log.era, log.origin}) &&
         (model.CursorAt(log.era.era, log.origin, known->model->applied()).value() <
              log.entries.size() ||
          (!log.entries.empty() && !damaged_.contains(node) &&
@@ -287,6 +299,7 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
                           ", which has no verdict there");
     });
   };
+  if (submitted.at_least == seen && !outcome.by_fallback) CheckCompacted(submitted, result, seen);
   const VersionVector owed =
       eras_.IsTracked({submitted.group, seen.era}) && eras_.HasRestore({submitted.group, seen.era})
           ? StillOwed({submitted.group, seen.era}, seen.seen)
@@ -295,7 +308,8 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
     const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
       return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
     });
-    if (dot.origin == WriterId() || is_gone ||
+    const FallbackCheck::Logged* const logged = fallback_.Find({submitted.group, seen.era}, dot);
+    if (dot.origin == WriterId() || is_gone || (logged != nullptr && logged->compacted_into) ||
         eras_.SealedAt({submitted.group, seen.era}, outcome.serial).Holds(dot) ||
         !model.At(outcome.serial).IsOpen(seen.era))
       continue;
@@ -309,7 +323,37 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
   }
 }
 
-void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted,
+bool LateWriteCheck::IsDecidedBy(EraId era, OriginAt dot, Index index) const {
+  const FallbackCheck::Logged* const logged = fallback_.Find(era, dot);
+  if (logged == nullptr) return true;
+  const std::optional<Index> verdict = VerdictOf(era, {dot, logged->entry, {}, {}});
+  return (verdict && *verdict <= index) ||
+         (logged->compacted_into && IsDecidedBy(era, *logged->compacted_into, index));
+}
+
+// A cursor passes compacted entries long before their writes are decided.
+void LateWriteCheck::CheckCompacted(const SubmittedRequest& submitted,
+                                    const service::Result& result, const Token& seen) {
+  const EraId era{submitted.group, seen.era};
+  const Index serial = result.outcome.serial;
+  if (HasDiskFault() || !groups_.at(era.group).model->late().At(serial).IsOpen(era.era)) return;
+  for (const OriginAt& dot : seen.seen.origins()) {
+    for (const FallbackCheck::Log& log : fallback_.logs()) {
+      if (log.era != era || log.origin.origin != dot.origin.origin || IsGone(log.node)) continue;
+      for (std::size_t i = 0; i < log.entries.size(); ++i) {
+        const OriginAt at{log.origin, OriginSeq(i + 1)};
+        if (at > dot || !log.entries[i].compacted_into) continue;
+        verdicts_.Expect(Check::kLateIsSeen, IsDecidedBy(era, at, serial), [&] {
+          return absl::StrCat(Render(submitted), " -> ", Render(result),
+                              ": its client has seen the compacted ", NameOfLate(era, at),
+                              ", whose writes have no verdict there");
+        });
+      }
+    }
+  }
+}
+
+void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted, const Keys& keys,
                                     const service::Result& result) {
   // A retry may get the result of an attempt at another node.
   if (submitted.request.required_mode || submitted.id) return;
@@ -317,12 +361,37 @@ void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted,
     if (log.node != submitted.node || log.era.group != submitted.group) continue;
     const auto last = std::find_if(
         log.entries.rbegin(), log.entries.rend(), [&](const FallbackCheck::Logged& one) {
-          return one.acknowledged_at != 0 && one.acknowledged_at < submitted.event;
+          return one.acknowledged_at != 0 && one.acknowledged_at < submitted.event &&
+                 WritesAny(one, keys);
         });
     if (last == log.entries.rend()) continue;
     const OriginSeq seq(static_cast<std::uint64_t>(log.entries.rend() - last));
     CheckToken(submitted, result, {log.era.era, VectorOf({log.origin, seq})});
   }
+}
+
+// A node knows the keys only of its fallback writes in the current era, and after a restart it must read them first.
+void LateWriteCheck::CheckWait(const SubmittedRequest& submitted, const Keys& keys) {
+  const Group* const group = Find(submitted.group);
+  if (group == nullptr || !keys || submitted.request.required_mode || submitted.at_least ||
+      restored_groups_.contains(submitted.group) || group->model->mode().era > 0)
+    return;
+  const bool has_reason = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
+    return log.node == submitted.node && log.era.group == submitted.group &&
+           (log.is_closed ||
+            std::ranges::any_of(log.entries, [&](const FallbackCheck::Logged& one) {
+              return WritesAny(one, keys);
+            }));
+  });
+  verdicts_.Expect(Check::kHealingStopsNoRequest, has_reason, [&] {
+    return Render(submitted) +
+           " has waited for late writes, but fallback has written none of its keys";
+  });
+}
+
+const ReferenceModel* LateWriteCheck::ModelOf(GroupId group) const {
+  const Group* const known = Find(group);
+  return known == nullptr ? nullptr : known->model;
 }
 
 }  // namespace quorate::sim

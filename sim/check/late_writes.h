@@ -2,7 +2,8 @@
 //
 // Model: such a write is *owed* until the log decides it. Meanwhile a node that still has to drain holds it. The reference model
 //   (history/late_model.h) then says whether it is applied or listed. Only a wiped, damaged or lost disk excuses its loss.
-// Reported ids: LATE-1 what is submitted · LATE-2 what replicas decide · LATE-3 what is owed · LATE-4 what requests see.
+// Reported ids: LATE-1 what is submitted · LATE-2 what replicas decide · LATE-3 what is owed · LATE-4 what requests see ·
+//   LATE-6 which requests wait.
 // Cost: none in a namespace that has never had an absentee or a restored node, nor allowed fallback.
 #pragma once
 #include <cstdint>
@@ -45,8 +46,16 @@ class LateWriteCheck {
   // A result that is done. `seen`: a token that its client has brought, or got on the same connection.
   void CheckToken(const SubmittedRequest& submitted, const service::Result& result,
                   const Token& seen);
-  // An unpinned request sees the fallback writes that its node had acknowledged.
-  void CheckOwnWrites(const SubmittedRequest& submitted, const service::Result& result);
+  // An unpinned request sees the fallback writes of its keys that its node had acknowledged. `keys`: nullopt if it can use any.
+  using Keys = std::optional<std::set<std::string>>;
+  void CheckOwnWrites(const SubmittedRequest& submitted, const Keys& keys,
+                      const service::Result& result);
+  // It was refused after waiting for late writes.
+  void CheckWait(const SubmittedRequest& submitted, const Keys& keys);
+  // nullptr: it has no late writes, or was dropped.
+  const ReferenceModel* ModelOf(GroupId group) const;
+  // Whether a fault may have made a node forget or repeat late writes.
+  bool HasDiskFault() const { return !damaged_.empty() || !restored_.empty() || !wiped_.empty(); }
   void OnEnd();
 
   // What the node has yet to drain or settle.
@@ -66,6 +75,10 @@ class LateWriteCheck {
   const Group* Find(GroupId group) const;
   std::vector<Eras::Owed> AcknowledgedIn(EraId era) const;
   std::optional<Index> VerdictOf(EraId era, const Eras::Owed& entry) const;
+  // Whether the entry's writes have verdicts by that index, or those that took their place.
+  bool IsDecidedBy(EraId era, OriginAt dot, Index index) const;
+  void CheckCompacted(const SubmittedRequest& submitted, const service::Result& result,
+                      const Token& seen);
   VersionVector StillOwed(EraId era, const VersionVector& seen) const;
   bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.IsLost(node); }
   void CheckEvent(GroupId id, const LateModel::Event& event);
@@ -82,6 +95,7 @@ class LateWriteCheck {
   std::set<NodeId> wiped_;
   std::set<NodeId> damaged_;
   std::map<std::tuple<NodeId, EraId, WriterId>, OriginSeq> trimmed_;
+  std::set<std::pair<EraId, WriterId>> deleted_;  // logs
   std::set<NodeId> restored_;
   std::set<GroupId> restored_groups_;
 };

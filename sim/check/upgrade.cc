@@ -4,7 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/expire.h"
 #include "engine/kv/v1/command_view.h"
+#include "engine/late/entry.h"
 #include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
@@ -121,9 +123,19 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry
     ExpectRaised(replica, kClusterVersion6, NameOf(entry.kind));
   const bool is_command =
       entry.kind == EntryKind::kCommand || entry.kind == EntryKind::kSizedCommand;
+  if (entry.kind == EntryKind::kExpire &&
+      DecodeExpire(entry.payload.bytes()).value_or(Expire()).has_expiry_markers)
+    ExpectRaised(replica, kClusterVersion7, "expiry with markers of its own");
+  if (entry.kind == EntryKind::kLate && committed_ < kClusterVersion7) {
+    const std::optional<LateEntry> late = DecodeLateEntry(entry.payload.bytes());
+    if (late && std::holds_alternative<LateWrites>(*late) &&
+        std::get<LateWrites>(*late).is_version7)
+      ExpectRaised(replica, kClusterVersion7, "page of late writes");
+  }
   Envelope envelope;
   if (group != kSystemGroup && is_command && DecodeEnvelope(entry, envelope) &&
       TxnBatchOf(envelope.command)) {
+    if (envelope.submitter) ExpectRaised(replica, kClusterVersion7, "command with its submitter");
     ExpectRaised(replica, kClusterVersion3, "transaction");
     TxnBatch batch;
     const auto is_new = [](const Txn& txn) { return ShapeOf(txn).needs_version4; };

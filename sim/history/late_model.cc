@@ -27,6 +27,18 @@ KeyWrite KeyWriteOf(const EventualWrite& write) {
   return {std::string(write.key), std::optional<std::string>(write.value), write.expiry_ms};
 }
 
+bool IsPlainTxn(const Txn& txn) {
+  const TxnShape shape = ShapeOf(txn);
+  const auto is_plain = [&shape](const TxnOp& op) {
+    if (!shape.writes) return std::holds_alternative<GetOp>(op);
+    if (const auto* const put = std::get_if<PutOp>(&op)) return put->ttl.kind != Ttl::Kind::kKeep;
+    return std::holds_alternative<DeleteOp>(op) || std::holds_alternative<VersionOp>(op) ||
+           std::holds_alternative<ExpireOp>(op) || std::holds_alternative<GetOp>(op);
+  };
+  return txn.compares.empty() && (shape.is_mergeable || !shape.writes) &&
+         std::ranges::all_of(txn.then, is_plain);
+}
+
 bool LateModel::Summary::IsOpen(std::uint32_t era) const {
   return Allows(era) ||
          std::ranges::any_of(debts, [era](const auto& debt) { return debt.first == era; });
@@ -71,11 +83,13 @@ void LateModel::OnRebase(const EraOutcome& merged) {
   for (const ReplyRow& row : merged.rows) {
     if (!merged.written.contains(row.key)) continue;
     const auto refreshed = merged.refreshed.find(row.key);
-    last_writes_[row.key] = {
-        {row.version, refreshed == merged.refreshed.end() ? Version() : refreshed->second},
-        row.version,
-        eventual_eras_.contains(row.version.era) ? row.version : Version(),
-        !row.value};
+    const Rank rank{row.version,
+                    refreshed == merged.refreshed.end() ? Version() : refreshed->second};
+    SetLastWrite(row.key,
+                 {rank, row.version,
+                  eventual_eras_.contains(row.version.era) ? row.version : Version(), !row.value});
+    touches_[row.key].push_back({Touch::Kind::kEventual, rank.first});
+    touches_[row.key].push_back({Touch::Kind::kEventual, rank.second});
   }
 }
 
@@ -84,19 +98,54 @@ void LateModel::OnCollect(const Version& upto, bool is_remembered) {
   OnRangeDeleted(upto);
 }
 
-void LateModel::OnWrite(const std::string& key, const Version& version, bool is_delete) {
+void LateModel::SetLastWrite(const std::string& key, const LastWrite& write) {
+  if (!write.is_delete) {
+    last_puts_[key] = write;
+    return;
+  }
+  last_puts_.erase(key);
+  if (LastWrite& highest = deletes_[key]; highest.rank < write.rank) highest = write;
+}
+
+void LateModel::OnWrite(const std::string& key, const Version& version, bool is_delete,
+                        const std::optional<Submitter>& of_plain_write, const Version& refreshed) {
   if (!now_.is_open()) return;
-  last_writes_[key] = {{version, {}}, version};
-  if (is_delete) deleted_.insert(key);
+  Rank rank{{version.era, version.ord, is_delete ? std::uint16_t{0} : version.origin}, {}};
+  if (of_plain_write)
+    rank.second = {version.era, of_plain_write->last_fallback.value(),
+                   of_plain_write->origin.value()};
+  Version foreign = refreshed;
+  if (const auto put = last_puts_.find(key); put != last_puts_.end() && refreshed != Version()) {
+    const auto& [value, by] = put->second.rank;
+    if (by.era == version.era && by.origin == rank.second.origin && value.era == version.era &&
+        value.origin != kRefreshOrigin)
+      foreign = put->second.foreign;
+  }
+  SetLastWrite(key, {rank, version, {}, is_delete, false, foreign});
+  touches_[key].push_back({is_delete                ? Touch::Kind::kDelete
+                           : refreshed == Version() ? Touch::Kind::kPut
+                                                    : Touch::Kind::kRefresh,
+                           version});
+  if (is_delete) deleted_[of_plain_write ? 1 : 0][key] = rank;
 }
 
-void LateModel::OnExpiredRowRemoved(const std::string& key) {
-  if (const auto last = last_writes_.find(key); last != last_writes_.end())
-    AddMarker(key, last->second.rank);
+// With sets of one marker, only the latest expiry is remembered.
+void LateModel::OnExpiredRowRemoved(const std::string& key, bool has_expiry_markers) {
+  const auto last = last_puts_.find(key);
+  if (last == last_puts_.end()) return;
+  const Rank rank = last->second.rank;
+  if (!has_expiry_markers) return AddMarker(key, rank);
+  if (std::min(limits_.max_markers, limits_.max_marker_bytes) > 1 || rank <= floor_) return;
+  const auto [former_key, former_rank] = std::exchange(last_expiry_, {key, rank});
+  const auto former = last_puts_.find(former_key);
+  if (former != last_puts_.end() && former != last && former->second.rank == former_rank)
+    forgotten_.insert(last_puts_.extract(former).key());
 }
 
-void LateModel::EndEntry(const Version& version) {
-  for (const std::string& key : std::exchange(deleted_, {})) AddMarker(key, {version, {}});
+void LateModel::EndEntry() {
+  for (auto& deleted : deleted_) {
+    for (const auto& [key, rank] : std::exchange(deleted, {})) AddMarker(key, rank);
+  }
 }
 
 // Scenarios allow only sets of one marker, or of the default size, which no run fills.
@@ -120,8 +169,9 @@ void LateModel::Apply(const Context& context, std::string_view payload) {
             : LateStatus::kMalformed;
   summaries_[context.index] = now_;
   if (now_.is_open()) return;
-  last_writes_.clear();
-  last_marker_ = {};
+  last_puts_.clear();
+  deletes_.clear();
+  last_marker_ = last_expiry_ = {};
 }
 
 void LateModel::SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes) {
@@ -205,11 +255,14 @@ LateStatus LateModel::Run(const Context& context, const LateWrites& late) {
     dot.seq = Next(dot.seq);
     Event event{Event::Kind::kDecided, context.index, late.era,
                 late.branch,           dot,           late.entries[done]};
+    event.is_version7 = late.is_version7;
     EventualWrites writes;
     DecodeWrites(event.entry.payload.bytes(), writes);
     for (const EventualWrite& write : writes) {
-      if (Judge(context, {late.era, event.entry.stamp.value(), late.origin.origin.value()}, write))
-        event.changes.push_back(KeyWriteOf(write));
+      const Stamp stamp = late.is_version7 && fallback_eras_.contains(late.era)
+                              ? StampOfFallback(write, event.entry.stamp)
+                              : event.entry.stamp;
+      Judge(context, {late.era, stamp.value(), late.origin.origin.value()}, write, event);
     }
     if (!event.changes.empty()) event.revision = context.store(event.changes);
     events_.push_back(std::move(event));
@@ -224,26 +277,61 @@ void LateModel::MoveCursor(Index index, const LateWrites& late, const OriginPlac
   if (to.seq > cursors.furthest.rbegin()->second) cursors.furthest[index] = to.seq;
 }
 
-bool LateModel::Judge(const Context& context, const Version& made, const EventualWrite& write) {
-  const KeyWrite own = KeyWriteOf(write);
+LateModel::LastWrite LateModel::LastWriteOf(const std::string& key,
+                                            const std::optional<ModelRow>& row) const {
+  LastWrite last{{row ? row->version : Version(), {}}, {}};
+  if (const auto put = last_puts_.find(key); put != last_puts_.end()) last = put->second;
+  const auto erase = deletes_.find(key);
+  return !row && erase != deletes_.end() && erase->second.rank >= last.rank ? erase->second : last;
+}
+
+Version LateModel::JustAfter(const Version& value) const {
+  if (eventual_eras_.contains(value.era) || value.origin == kBaseOrigin) return value;
+  return {value.era, value.ord, kRefreshOrigin};
+}
+
+void LateModel::Judge(const Context& context, const Version& made, const EventualWrite& write,
+                      Event& event) {
+  KeyWrite own = KeyWriteOf(write);
   const Version here{context.mode.era, context.index.value(), 0};
   const bool is_fallback = fallback_eras_.contains(made.era);
+  if (context.mode.mode != Mode::kStrong || !now_.IsOpen(made.era) ||
+      (is_fallback && write.replaced >= here))
+    return AddRecord(context.index, made, own);
+  const bool sets_only_ttl = is_fallback && write.is_refresh;
   Rank rank{made, {}};
-  if (is_fallback || write.is_refresh)
-    rank = {is_fallback ? write.replaced : write.value_version, made};
+  if (is_fallback) rank = {sets_only_ttl ? JustAfter(write.value_version) : write.replaced, made};
+  if (!is_fallback && write.is_refresh) rank = {write.value_version, made};
   const std::optional<ModelRow> row = context.row(own.key);
-  const auto known = last_writes_.find(own.key);
-  LastWrite last{{row ? row->version : Version(), {}}, {}};
-  if (known != last_writes_.end()) last = known->second;
-  if (!row && last.rank <= floor_) last = {floor_, {}};
-  const bool is_ordered =
-      context.mode.mode == Mode::kStrong && now_.IsOpen(made.era) && rank.first < here;
-  if (is_ordered && rank == last.rank) return false;
-  if (!is_ordered || rank < last.rank || (write.is_refresh && !row)) {
-    AddRecord(context.index, made, own);
-    return false;
+  LastWrite last = LastWriteOf(own.key, row);
+  bool wins = false;
+  if (!row && last.rank <= floor_) {
+    last = {};
+    Rank dated = is_fallback ? Rank{write.replaced, made} : rank;
+    if (!is_fallback && event.is_version7 &&
+        (floor_.first.era != made.era || floor_.first.origin == kBaseOrigin))
+      dated = {made, {}};
+    wins = dated > floor_;
+  } else {
+    const Version& by = last.rank.second;
+    const bool is_own =
+        event.is_version7 && is_fallback && by.era == made.era && by.origin == made.origin;
+    if (rank == last.rank || (is_own && by == made && last.is_late)) return;
+    if (is_own && by < made && last.foreign < write.replaced) {
+      const Version& earlier = last.rank.first;
+      rank.first =
+          std::max(rank.first, sets_only_ttl ? JustAfter(earlier)
+                                             : Version{earlier.era, earlier.ord, kBaseOrigin});
+    }
+    wins = rank > last.rank && !(sets_only_ttl && last.is_delete && last.stored > write.replaced);
   }
-  if (row && !HadSeen(made, write, last)) {
+  if (!wins || (write.is_refresh && !row && !event.is_version7)) {
+    event.losers.insert(own.key);
+    return AddRecord(context.index, made, own);
+  }
+  if (sets_only_ttl) {
+    if (row) own.value = row->value;
+  } else if (row && !HadSeen(made, write, last)) {
     AddRecord(context.index, last.made, {own.key, row->value, row->expiry_ms});
     displaced_bytes_ += row->value.size();
   } else if (last.is_delete && !HadSeen(made, write, last)) {
@@ -251,10 +339,10 @@ bool LateModel::Judge(const Context& context, const Version& made, const Eventua
   }
   Version writer = made;
   if (write.is_refresh) writer = eventual_eras_.contains(rank.first.era) ? rank.first : Version();
-  last_writes_[own.key] = {rank, here, writer, !own.value};
+  SetLastWrite(own.key, {rank, here, writer, !own.value, true});
   if (!own.value) AddMarker(own.key, rank);
   ++now_.applied;
-  return own.value || row;
+  if (own.value || row) event.changes.push_back(std::move(own));
 }
 
 // Requires: the write outranks `last`.
@@ -275,6 +363,14 @@ bool LateModel::IsFull() const {
   // Scenarios allow only the default size of the list, which no run reaches, or less than any record.
   return eras.size() >= limits_.max_late_eras ||
          (!in_list_.empty() && limits_.max_late_list_bytes == 1);
+}
+
+bool LateModel::IsOvertaken(std::uint32_t era, const Submitter& submitter) const {
+  return std::ranges::any_of(cursors_, [&](const auto& one) {
+    const auto shared = one.second.by_branch.find(NodeId());
+    return one.first.first == era && one.first.second.origin == submitter.origin &&
+           shared != one.second.by_branch.end() && shared->second.stamp > submitter.last_fallback;
+  });
 }
 
 bool LateModel::HasEntryBetween(Index after, Index upto) const {

@@ -1,7 +1,7 @@
 // sim/history/late_model.h — what a namespace's log must do with late writes.
 //
 // Model: written from the contracts in engine/late/, whose codecs it shares. It has no delete markers, and no ranks in rows.
-//   Instead it remembers the last write or delete of every key for as long as any era is open, whatever expires or is collected.
+//   Instead it remembers the last put and the highest delete of every key for as long as any era is open, whatever is collected.
 // Not modelled: the limits on the markers and on the bytes of the list, which no run reaches.
 #pragma once
 #include <cstdint>
@@ -15,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "engine/eventual/collect.h"
 #include "engine/late/entry.h"
+#include "engine/late/submitter.h"
 #include "engine/mode/switch.h"
 #include "sim/history/call.h"
 #include "sim/history/reference_txn.h"
@@ -22,6 +23,9 @@
 namespace quorate::sim {
 
 KeyWrite KeyWriteOf(const EventualWrite& write);
+
+// Whether its result promises nothing that another node could contradict.
+bool IsPlainTxn(const Txn& txn);
 
 class LateModel {
  public:
@@ -55,6 +59,14 @@ class LateModel {
     OriginEntry entry = {};
     std::vector<KeyWrite> changes = {};  // what clients can see of it
     Revision revision = {};              // after them
+    std::set<std::string> losers = {};   // the keys whose writes a rank or the floor has listed
+    bool is_version7 = false;
+  };
+  // What has happened to a key while an era was open, or before that in an eventual era that is open.
+  struct Touch {
+    enum class Kind : std::uint8_t { kPut, kDelete, kRefresh, kEventual };
+    Kind kind;
+    Version version;  // of an eventual write or refresh, or else of the command
   };
   // The namespace at the entry that is being applied.
   struct Context {
@@ -74,16 +86,24 @@ class LateModel {
   void OnComplete(Index index, const ModeState& ending, const SwitchStep& step);
   void OnRebase(const EraOutcome& merged);
   void OnCollect(const Version& upto, bool is_remembered);
-  // An ordinary strong put or delete, even of an absent key.
-  void OnWrite(const std::string& key, const Version& version, bool is_delete);
-  void OnExpiredRowRemoved(const std::string& key);
-  void EndEntry(const Version& version);
+  // An ordinary strong put or delete, even of an absent key. `refreshed`: the version of the value, if it keeps that.
+  void OnWrite(const std::string& key, const Version& version, bool is_delete,
+               const std::optional<Submitter>& of_plain_write = {}, const Version& refreshed = {});
+  void OnExpiredRowRemoved(const std::string& key, bool has_expiry_markers);
+  void EndEntry();
   void OnRangeDeleted(const Version& version);
 
   // ---- questions
   const Summary& now() const { return now_; }
   const Summary& At(Index index) const { return std::prev(summaries_.upper_bound(index))->second; }
   bool IsFull() const;
+  // Whether a later fallback write of that node is decided.
+  bool IsOvertaken(std::uint32_t era, const Submitter& submitter) const;
+  const std::map<std::string, std::vector<Touch>>& touches() const { return touches_; }
+  // Whether the marker of an expiry of this key was dropped.
+  bool MayHaveForgotten(const std::string& key) const { return forgotten_.contains(key); }
+  // The latest version up to which keys may have been deleted without a trace.
+  const Version& floor() const { return floor_.first; }
   const std::vector<Event>& events() const { return events_; }
   // Whether an entry in (after, upto] concerns late writes.
   bool HasEntryBetween(Index after, Index upto) const;
@@ -103,6 +123,8 @@ class LateModel {
     Version stored;     // from which on other nodes could see it
     Version made = {};  // {}: it is an ordinary strong write
     bool is_delete = false;
+    bool is_late = false;
+    Version foreign = {};  // of another node's value, which it has only refreshed
   };
   struct Record {
     Index listed;
@@ -118,8 +140,12 @@ class LateModel {
   LateStatus Run(const Context& context, const ClearLateList& clear);
   void SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes);
   void MoveCursor(Index index, const LateWrites& late, const OriginPlace& to);
-  // Returns whether clients can see a change.
-  bool Judge(const Context& context, const Version& made, const EventualWrite& write);
+  // Adds the outcome to the event.
+  void Judge(const Context& context, const Version& made, const EventualWrite& write, Event& event);
+  LastWrite LastWriteOf(const std::string& key, const std::optional<ModelRow>& row) const;
+  void SetLastWrite(const std::string& key, const LastWrite& write);
+  // The version by which a fallback refresh of this value ranks.
+  Version JustAfter(const Version& value) const;
   bool HadSeen(const Version& made, const EventualWrite& write, const LastWrite& last) const;
   void AddMarker(const std::string& key, const Rank& rank);
   void AddRecord(Index index, const Version& made, const KeyWrite& write);
@@ -131,11 +157,16 @@ class LateModel {
   std::vector<Event> events_;
   std::vector<Record> records_;
   std::set<List::key_type> in_list_;
-  std::map<std::string, LastWrite> last_writes_;
+  std::map<std::string, LastWrite> last_puts_;
+  std::map<std::string, LastWrite> deletes_;
+  std::map<std::string, std::vector<Touch>> touches_;
+  std::pair<std::string, Rank> last_expiry_;
+  std::set<std::string> forgotten_;
   Rank floor_;
   std::pair<std::string, Rank> last_marker_;
-  std::set<std::string> deleted_;          // by the current entry
-  Version collected_;                      // in the current eventual era
+  std::map<std::string, Rank>
+      deleted_[2];     // by the current entry: without a submitter, and with one
+  Version collected_;  // in the current eventual era
   std::set<std::uint32_t> eventual_eras_;  // that have ended
   std::set<std::uint32_t> fallback_eras_;
   std::map<std::uint32_t, Index> owed_since_;

@@ -151,17 +151,26 @@ ModelRows ReferenceModel::RowsFor(const Txn& txn, Index at) const {
   return rows;
 }
 
-bool ReferenceModel::StoreWrites(Index index, const ModelTxn& txn) {
+bool ReferenceModel::StoreWrites(Index index, const Txn& txn, const ModelTxn& done) {
   std::map<std::string, std::optional<std::uint64_t>> sizes;
-  for (const auto& [key, row] : txn.writes) {
+  for (const auto& [key, row] : done.writes) {
     sizes[key] = std::nullopt;
     if (row) sizes[key] = row->value.size();
   }
   if (!size_.Admits(sizes)) return false;
-  if (txn.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), 0});
+  if (done.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), 0});
+  const bool is_plain = submitter_ && IsPlainTxn(txn);
+  const auto puts = [&txn](const std::string& key) {
+    return std::ranges::any_of(txn.then, [&](const TxnOp& op) {
+      const auto* const put = std::get_if<PutOp>(&op);
+      return put != nullptr && put->key == key;
+    });
+  };
   bool has_changed = false;
-  for (const auto& [key, row] : txn.writes) {
-    late_->OnWrite(key, {mode_.era, index.value(), origin_}, !row);
+  for (const auto& [key, row] : done.writes) {
+    late_->OnWrite(key, {mode_.era, index.value(), origin_}, !row,
+                   is_plain ? submitter_ : std::nullopt,
+                   is_plain && row && !puts(key) ? Current(key).version : Version());
     if (!row && !Current(key).value) continue;
     Write(index, key, row ? std::optional(row->value) : std::nullopt, row ? row->expiry_ms : 0);
     has_changed = true;
@@ -185,7 +194,7 @@ KvReply ReferenceModel::ExecuteTransactions(Index index, std::string_view encode
                           : RunReferenceTxn(txn, RowsFor(txn, index), rules);
     if (const auto refusal = RefusalOfLeases(done, history_.now(), sizes_))
       done = {.result = {.status = *refusal}};
-    if (!StoreWrites(index, done)) done = {.result = {.status = ReplyStatus::kOverQuota}};
+    if (!StoreWrites(index, txn, done)) done = {.result = {.status = ReplyStatus::kOverQuota}};
     for (const auto& [key, lease] : done.leases) history_.StageLease(key, lease);
     if (done.batch.starts_version) origin_ = ++rules.version.origin;
     if (done.batch.max_reply_bytes != 0) max_bytes_returned = done.batch.max_reply_bytes;

@@ -48,7 +48,7 @@ const EntryEffect& ReferenceModel::Apply(Index index, const Entry& entry) {
   REQUIRE(index == Next(applied_));
   const Revision before = revision_;
   effects_.push_back(Decide(index, entry));
-  late_->EndEntry({mode_.era, index.value(), 0});
+  late_->EndEntry();
   applied_ = index;
   history_.RecordStaged(history::Signed(revision_));
   history_.Seal(index, mode_.mode == Mode::kEventual);
@@ -104,7 +104,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
       if (ends) revision_ = Next(revision_);
       const std::size_t most = std::max<std::size_t>(limits_.max_expired_rows, 1);
       for (const auto& [expiry_ms, key] : size_.FirstOver(dates_.back().date_ms, most)) {
-        late_->OnExpiredRowRemoved(key);
+        late_->OnExpiredRowRemoved(key, expire->has_expiry_markers);
         size_.Put(key, std::nullopt, 0);
       }
       break;
@@ -373,7 +373,9 @@ EntryEffect ReferenceModel::DecideCommand(Index index, const Entry& entry) {
     effect.session = envelope.session;
     effect.seq = envelope.seq;
     effect.command = DigestOf(envelope.command);
-    const bool too_late = mode_.mode != Mode::kStrong || envelope.era != mode_.era;
+    submitter_ = envelope.submitter;
+    const bool too_late = mode_.mode != Mode::kStrong || envelope.era != mode_.era ||
+                          (submitter_ && late_->IsOvertaken(mode_.era, *submitter_));
     const bool in_session = envelope.session != SessionId(0);
     const auto session = sessions_.find(envelope.session);
     if (in_session && IsRefused(envelope)) {

@@ -11,7 +11,8 @@
 //   Named sessions begin with a command, and have a limit of their own. Once that is reached a new command is taken only if
 //   one of them has not been used after the first place where a copy of it could stand.
 //   Modes: an entry asks for another one, and names the epoch that it means to end. A command of another era than the
-//   one it comes to, or in an eventual one, is refused unless it was applied before. Rows stand still in eventual eras.
+//   one it comes to, or in an eventual one, is refused unless it was applied before. So is one that a fallback
+//   write of its node has overtaken. Rows stand still in eventual eras.
 //   Expiry: a row is over once an entry says that it is as late as that; by a switch to strong, too, and what an eventual era
 //   has let go of counts. The date never goes back. Which rows a map still has, to be removed later, is no matter here.
 //   An opening with a nonce that took effect is answered with the first one's index; of a node's nonces those of its
@@ -170,7 +171,7 @@ class ReferenceModel {
   KvReply ExecuteWrites(Index index, const std::vector<KeyWrite>& writes);
   KvReply ExecuteTransactions(Index index, std::string_view encoded);
   // Returns whether the quota admits them.
-  bool StoreWrites(Index index, const ModelTxn& txn);
+  bool StoreWrites(Index index, const Txn& txn, const ModelTxn& done);
   KvReply Refuse(ReplyStatus status) const;
   KvReply Found(ReplyStatus status, const std::string& key) const;
   KvReply ExecuteIncrement(Index index, const std::string& key, std::int64_t by);
@@ -194,8 +195,9 @@ class ReferenceModel {
   ModeState mode_;
   Index era_began_;
   KvLimits limits_;
-  SizeLimits sizes_;          // of the command that is being decided
-  std::uint16_t origin_ = 0;  // of the version that the entry being applied writes now
+  SizeLimits sizes_;                    // of the command that is being decided
+  std::optional<Submitter> submitter_;  // likewise
+  std::uint16_t origin_ = 0;            // of the version that the entry being applied writes now
   Index start_;
   Index applied_;
   Index horizon_;

@@ -26,6 +26,8 @@ void SetFallbackWorkload(AimedRunDraft& run) {
     run.settings.Set(std::string("workload.connections.ops.") + op, "0");
   if (run.dice.OneIn(8))
     run.settings.SetBetween("cluster.options.max_fallback_bytes", "600B", "4KiB");
+  if (run.dice.OneIn(2))
+    run.settings.SetBetween("cluster.options.fallback_log_slack_bytes", "1B", "200B");
 }
 
 // The subject loses its quorum: alone, or because no majority is left.

@@ -202,7 +202,7 @@ Entry SalvageReplay::WithoutSession(const Entry& entry) {
     return {entry.term, EntryKind::kBarrier, {}};
   return {entry.term, entry.kind,
           Payload(EncodeEnvelope({}, {}, command.command, static_cast<std::uint32_t>(command.era),
-                                 {}, command.sizes))};
+                                 {}, command.sizes, command.submitter))};
 }
 
 }  // namespace quorate

@@ -113,6 +113,7 @@ absl::Status RecountLateList(SalvagedState& salvaged) {
   const std::uint64_t records = std::exchange(late.list, {}).count;
   late.floor = std::max({late.floor, late.markers.highest, late.old_markers.highest});
   late.markers = late.old_markers = {};
+  late.expiries = {};
   const std::string prefix = TablePrefix(salvaged.space, Table::kLate);
   absl::Status status = salvaged.store.kv->Write({KvDeleteRange{prefix, prefix + kLateListPrefix}});
   const auto count = [&late](const MapRow& row) -> absl::StatusOr<ScanStep> {

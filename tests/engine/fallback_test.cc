@@ -206,7 +206,7 @@ TEST_F(FallbackService, RefusesAllElseAtOnce) {
       Execute{{get, put}},
       Execute{{get, DeleteOp{"k"}}},
       Execute{{PutOp{"k", "v", {Ttl::Kind::kKeep}}}},
-      Execute{{ExpireOp{"k", {Ttl::Kind::kRelative, 9}}}},
+      Execute{{ExpireOp{.key = "k", .ttl = {Ttl::Kind::kRelative, 9}, .if_later = true}}},
       Execute{{IncrementOp{"k", 1}}},
       Execute{{AppendOp{"k", "v"}}},
       Execute{{LeasedPutOp{"k", "v", 1}}},
@@ -277,6 +277,8 @@ TEST_F(FallbackService, SurvivesRestartsWithoutAQuorum) {
   Restart();
   EXPECT_EQ(replica().fallback().bytes(), bytes);
   EXPECT_EQ(Value("k"), "299");
+  EXPECT_EQ(RouteOf(replica(), cluster_.host(kSelf)->health(), kGroup, cluster_.now().mono),
+            (Route{kSelf, false, true}));
   EXPECT_TRUE(Do({PutOp{"strong", "late", {Ttl::Kind::kRelative, 60'000}}}).outcome.unverified);
   Heal();
   EXPECT_EQ(Value("strong"), "late");
@@ -305,6 +307,62 @@ TEST_F(FallbackService, EveryUnpinnedConnectionWaitsForTheDrain) {
   client_ = service_->Open();
   Do({IncrementOp{"k", 1}});
   EXPECT_EQ(Value("k"), "2");
+}
+
+TEST_F(FallbackService, OnlyRequestsForItsKeysWaitForTheDrain) {
+  Enter();
+  Set("k", "1");
+  HealWithoutDrain();
+  ASSERT_EQ(phase(), FallbackPhase::kDraining);
+  const auto reaches_engine = [&](ConnectionId client, const TxnOp& op) {
+    service_->Submit(client, Execute{{op}});
+    const std::vector<ClientRequest> requests = service_->TakeRequests(cluster_.now());
+    Token token;
+    return requests.size() == 1 && Decode(requests[0].token.bytes(), token) &&
+           !LacksLateWrites(*replica().group(kGroup), replica().catalogue(), token);
+  };
+  EXPECT_TRUE(reaches_engine(client_, GetOp{"other"}));
+  EXPECT_TRUE(reaches_engine(client_, IncrementOp{"counter", 1}));
+  EXPECT_FALSE(reaches_engine(service_->Open(), GetOp{"k"}));
+  EXPECT_FALSE(reaches_engine(service_->Open(), RangeOp{}));
+}
+
+TEST_F(FallbackService, RefreshesKeepKeysAliveBeyondTheirFirstExpiryTime) {
+  constexpr Ttl kTtl{Ttl::Kind::kRelative, 3000};
+  Set("stored", "s", kTtl);
+  Set("persisted", "p", kTtl);
+  Enter();
+  Set("own", "o", kTtl);
+  EXPECT_EQ(Shown(Do({ExpireOp{.key = "persisted", .if_expiring = true}})), "ok");
+  EXPECT_EQ(Shown(Do({ExpireOp{"absent", kTtl}})), "nil");
+  for (int second = 0; second < 5; ++second) {
+    EXPECT_EQ(Shown(Do({GetOp{"stored"}, ExpireOp{"stored", kTtl}})), "s");
+    EXPECT_EQ(Shown(Do({ExpireOp{"own", kTtl}})), "ok");
+    cluster_.Run(Seconds(1));
+  }
+  Heal();
+  EXPECT_EQ(Value("stored") + Value("persisted") + Value("own") + Value("absent"), "sponil");
+  EXPECT_EQ(late().listed, 0U);
+}
+
+TEST_F(FallbackService, MemoryAndLogFollowTheLiveKeys) {
+  cluster_.options().max_fallback_bytes = 20'000;
+  Restart();
+  Enter();
+  const std::string padding(500, 'x');
+  ASSERT_EQ(Set("cold", "first"), "ok");
+  for (int i = 0; i < 1000; ++i) {
+    ASSERT_EQ(Set("hot" + std::to_string(i % 5), padding + std::to_string(i)), "ok");
+    ASSERT_EQ(Set("brief" + std::to_string(i), padding, {Ttl::Kind::kRelative, 5}), "ok");
+    cluster_.Run(Milliseconds(10));
+    if (i == 500) Restart();
+  }
+  Restart();
+  EXPECT_EQ(Value("cold") + Value("hot4"), "first" + padding + "999");
+  Heal();
+  EXPECT_EQ(Value("cold") + Value("hot4") + Value("brief0"), "first" + padding + "999nil");
+  EXPECT_LT(late().applied, 100U);
+  EXPECT_EQ(late().listed + late().lost + late().holds.size(), 0U);
 }
 
 TEST_F(FallbackService, ATokenWaitsForItsWriteOnOtherNodes) {
@@ -380,8 +438,9 @@ TEST_F(FallbackService, AFullOverlayRefusesWritesUntilItDrains) {
   Enter();
   const std::string large(1000, 'x');
   EXPECT_EQ(Set("k", large), "ok");
-  EXPECT_EQ(Set("k", large + "y"), "fallback-full");
-  EXPECT_EQ(Value("k"), large);
+  EXPECT_EQ(Set("other", large), "fallback-full");
+  EXPECT_EQ(Set("k", large + "y"), "ok");
+  EXPECT_EQ(Value("k"), large + "y");
   Heal();
   EXPECT_EQ(replica().fallback().bytes(), 0U);
 }
@@ -450,6 +509,9 @@ TEST_F(FallbackService, RefusesOnlyTheConnectionWhoseStrongWriteTheNodeLacks) {
   EXPECT_EQ(Shown(Await(other)), "old");
   service_->Select(client_, {kGroup});  // as for the next gRPC call
   EXPECT_EQ(Value("k"), "old");
+  EXPECT_EQ(Set("k", "late"), "ok");
+  Heal();
+  EXPECT_EQ(Value("k"), "late");
 }
 
 class FallbackAtVersion5 : public FallbackService {

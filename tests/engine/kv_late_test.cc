@@ -55,7 +55,15 @@ struct Store : Bed {
     return Decoded(Log(EntryKind::kCommand,
                        EncodeEnvelope({}, {}, EncodeCommand(command), machine.mode().era)));
   }
-  void ExpireUpTo(std::uint64_t ms) { Log(EntryKind::kExpire, Encode(Expire{ms})); }
+  // Through node 3, whose last fallback write has this timestamp.
+  KvReply Submit(const Txn& txn, std::uint64_t last_fallback = 0) {
+    TxnBatchWriter batch(TxnClock{.now_ms = 1});
+    batch.Add(txn);
+    return Decoded(Log(EntryKind::kCommand,
+                       EncodeEnvelope({}, {}, std::move(batch).Finish(), machine.mode().era, {}, {},
+                                      Submitter{OriginId(3), Stamp(last_fallback)})));
+  }
+  void ExpireUpTo(std::uint64_t ms) { Log(EntryKind::kExpire, Encode(Expire{ms, is_version7})); }
   LateStatus Run(const LateEntry& entry) {
     const Payload reply = Log(EntryKind::kLate, EncodeLateEntry(entry));
     return DecodeLateReply(reply.bytes()).value_or(LateReply{LateStatus::kMalformed, {}}).status;
@@ -91,7 +99,7 @@ struct Store : Bed {
     OriginPlace end = cursor;
     for (const OriginEntry& entry : entries)
       end = {Next(end.seq), entry.stamp, ChainOf(end.chain, Next(end.seq), entry)};
-    return {era, OriginId(origin), {}, cursor, end, 0, std::move(entries)};
+    return {era, OriginId(origin), {}, cursor, end, 0, std::move(entries), is_version7};
   }
   LateStatus Late(const Version& version, const EventualWrite& write) {
     return Run(Page(version.era, version.origin, {EntryOf(version.ord, write)}));
@@ -126,6 +134,7 @@ struct Store : Bed {
   }
 
   std::vector<Entry> log;
+  bool is_version7 = false;  // of the entries that it logs
 };
 
 // Era 1 has ended without the absentee, after this write at timestamp 20.
@@ -217,7 +226,138 @@ TEST(LateRule, OnlyAnUnseenValueIsListedAsDisplaced) {
   }
 }
 
-TEST(LateRule, ARefreshNeedsItsValue) {
+TEST(LateRule, ARefreshRevivesAValueThatHasOnlyExpired) {
+  for (const bool is_collected : {false, true}) {
+    for (const std::uint64_t now_ms : {4U, 5U}) {
+      Store store;
+      store.is_version7 = true;
+      store.ToEventual();
+      store.Merge({1, 20, 1}, PutOf("k", "v", {}, 5));
+      Collect collect{1, Stamp(25), {}, {}};
+      collect.stores_horizon = true;
+      if (is_collected) store.Log(EntryKind::kCollect, Encode(collect));
+      store.ToStrong();
+      store.ExpireUpTo(now_ms);
+      store.Late({1, 30, 3}, {"k", "v", 6, {}, true, {1, 20, 1}});
+      store.ExpireUpTo(6);
+      store.Late({1, 31, 3}, {"k", "v", 0, {}, true, {1, 20, 1}});
+      store.ExpireUpTo(99);
+      EXPECT_EQ(store.Summary(), "v");
+    }
+  }
+}
+
+TEST(LateRule, ARefreshUndoesNoWriteOrDelete) {
+  for (const Command& command : {Command(Delete{"k"}), Command(Put{"k", "other", 7}),
+                                 CommandWith(DeleteRangeOp{"a", "z"})}) {
+    Switched store(PutOf("k", "v", {}, 5));
+    store.is_version7 = true;
+    store.ExpireUpTo(5);
+    store.Strong(command);
+    store.ExpireUpTo(7);
+    store.Late({1, 30, 3}, {"k", "v", 50, {}, true, {1, 20, 1}});
+    EXPECT_TRUE(store.Summary().starts_with("-, v ")) << Render(command);
+    EXPECT_TRUE(store.Records().at(0).is_refresh);
+  }
+}
+
+TEST(LateRule, ExpiriesOfOtherKeysListNoWrite) {
+  Switched store;
+  store.is_version7 = true;
+  store.Strong(Delete{"deleted"});
+  for (const char* const key : {"a", "b", "c"}) {
+    store.Strong(Put{key, "v", 1});
+    store.EditState([](LateState& late) { late.expiries.rows.count = KvLimits().max_markers - 1; });
+    store.ExpireUpTo(1);
+  }
+  EXPECT_EQ(store.late().expiries.set, 3U);
+  for (const char* const key : {"k", "deleted", "c"})
+    store.Late({1, 30, static_cast<std::uint16_t>(key[0])}, PutOf(key, "late"));
+  EXPECT_EQ(store.Value() + store.Value("deleted") + store.Value("c"), "late--");
+}
+
+TEST(LateRule, AFallbackWriteOutranksOnlyTheEarlierPlainWritesOfItsNode) {
+  struct Case {
+    Txn txn;
+    std::uint16_t origin;
+    std::uint64_t last_fallback;
+    bool is_outranked;
+  };
+  const PutOp put{"k", "strong"};
+  const std::vector<Case> cases = {
+      {{{}, {put}, {}}, 3, 0, true},
+      {{{}, {DeleteOp{"k"}}, {}}, 3, 9, true},
+      {{{}, {ExpireOp{"k", {Ttl::Kind::kRelative, 5}}}, {}}, 3, 0, true},
+      {{{}, {put}, {}}, 2, 0, false},
+      {{{}, {put}, {}}, 3, 10, false},
+      {{{{"k", TxnCompare::Test::kPresent}}, {put}, {}}, 3, 0, false},
+      {{{}, {GetOp{"k"}, put}, {}}, 3, 0, false}};
+  for (const Case& one : cases) {
+    Store store;
+    store.is_version7 = true;
+    store.Allow();
+    store.Strong(Put{"k", "seen"});
+    const Version base = store.base();
+    store.Submit(one.txn, one.last_fallback);
+    store.Late({0, 10, one.origin}, PutOf("k", "first", base));
+    EXPECT_EQ(store.Summary(), one.is_outranked ? "first" : "strong, first outranked")
+        << Render(one.txn);
+    if (!one.is_outranked) continue;
+    store.Late({0, 11, 2}, PutOf("k", "other", base));
+    store.Late({0, 12, 3}, PutOf("k", "second", base));
+    EXPECT_EQ(store.Summary(), "second, other outranked");
+  }
+}
+
+TEST(LateRule, ARefreshOfItsOwnNodeDoesNotExposeALock) {
+  Store store;
+  store.is_version7 = true;
+  store.Allow();
+  const Version base = store.base();
+  store.Strong(Put{"k", "lock"});
+  for (int i = 0; i < 2; ++i) store.Submit({{}, {ExpireOp{"k", {Ttl::Kind::kRelative, 5}}}, {}});
+  store.Late({0, 10, 3}, DeleteOf("k", base));
+  EXPECT_EQ(store.Summary(), "lock, delete outranked");
+}
+
+TEST(LateRule, ACommandThatAFallbackWriteHasOvertakenIsRefused) {
+  Store store;
+  store.is_version7 = true;
+  store.Allow();
+  store.Late({0, 10, 3}, PutOf("k", "later", store.base()));
+  EXPECT_EQ(store.Submit({{}, {PutOp{"k", "earlier"}}, {}}, 9).status, ReplyStatus::kWrongEpoch);
+  EXPECT_EQ(store.Summary(), "later");
+  store.Submit({{}, {PutOp{"k", "latest"}}, {}}, 10);
+  EXPECT_EQ(store.Summary(), "latest");
+}
+
+TEST(LateRule, AFallbackRefreshChangesOnlyTheExpiryTimeAndLosesToWritesInEitherOrder) {
+  for (const bool is_put : {false, true}) {
+    for (const bool is_refresh_first : {false, true}) {
+      Store store;
+      store.is_version7 = true;
+      store.Allow();
+      store.Strong(Put{"k", "v", 5});
+      const Version base = store.base();
+      const EventualWrite refresh{"k", "v", 50, base, true, {0, base.ord, 0}};
+      if (is_refresh_first) store.Late({0, 20, 3}, refresh);
+      store.Late({0, 10, 2}, is_put ? PutOf("k", "new", base) : DeleteOf("k", base));
+      if (!is_refresh_first) store.Late({0, 20, 3}, refresh);
+      EXPECT_EQ(store.Value(), is_put ? "new" : "-");
+    }
+  }
+  Store store;
+  store.is_version7 = true;
+  store.Allow();
+  store.Strong(Put{"k", "v", 5});
+  const Version base = store.base();
+  store.Submit({{}, {PutOp{"k", "in doubt", {Ttl::Kind::kRelative, 5}}}, {}});
+  store.Late({0, 10, 3}, {"k", "v", 50, base, true, {0, base.ord, 0}});
+  store.ExpireUpTo(49);
+  EXPECT_EQ(store.Summary(), "in doubt");
+}
+
+TEST(LateRule, BelowVersion7ARefreshNeedsItsValue) {
   for (const std::uint64_t now_ms : {4U, 5U}) {
     Switched store(PutOf("k", "v", {}, 5));
     store.ExpireUpTo(now_ms);

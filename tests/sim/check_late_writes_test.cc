@@ -216,7 +216,8 @@ TEST_F(LateWriteChecks, FallbackServesOnlyPlainUnpinnedRequests) {
   const PutOp put{"k", "a"};
   const std::vector<ConnectionRequest> requests = {
       {.txn = EncodedTxn({GuardOp{{"k"}}, put})},
-      {.txn = EncodedTxn({ExpireOp{"k", {Ttl::Kind::kRelative, 5}}})},
+      {.txn =
+           EncodedTxn({ExpireOp{.key = "k", .ttl = {Ttl::Kind::kRelative, 5}, .if_later = true}})},
       {.txn = EncodedTxn({GetOp{"k"}, put})},
       {.txn = EncodedTxn({RangeOp{"a", "z", 1}})},
       {.txn = get, .required_mode = Mode::kStrong},
@@ -262,7 +263,7 @@ TEST_F(LateWriteChecks, AnEntryHoldsTheLastValueOfItsBatch) {
   for (const std::string_view stored : {"b", "a"}) {
     contents.OnRequests(kA, {{request}});
     Accept(kA, stored, 1);
-    contents.OnReply(kA, request.id, ByFallback(kA, 1));
+    contents.OnReply(kA, request.id, ByFallback(kA, 1), [this](GroupId) { return &model(); });
     EXPECT_EQ(found(), stored == "b" ? "" : "FALLBACK-2");
   }
 }

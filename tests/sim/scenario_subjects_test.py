@@ -51,6 +51,7 @@ SUBJECTS = [
     (named(SINGLE, 'expiring_put'), 'sessions_with_a_member_down'),
     (KEYS | named(SINGLE, 'switch_mode clear_late_writes'), 'fallback late_writes'),
     (named(SINGLE, 'allow_fallback deny_fallback start_fallback'), 'fallback'),
+    (named(SINGLE, 'get put delete expiring_put set_expiry put_if_absent'), 'fallback_sessions'),
     (named(SINGLE, 'set_quota'), 'quotas'),
     (set(), 'locks'),  # lock clients have no weights
     (named(SINGLE, 'replace_member'), 'careless_operator replaced_eventual_members replaced_members'),
