@@ -40,6 +40,7 @@ CHECKS = {
     'fastify_rate_limit': (NODE, STRONG),
     'redis_gcra': (NODE, STRONG),
     'express_session': (NODE, BOTH),
+    'express_session_outage': (NODE, [] if SERVER == 'redis-server' else BOTH),
     'keyv': (NODE, BOTH),
     'cache_manager': (NODE, BOTH),
     'php_sessions': (PHP, BOTH),
@@ -60,7 +61,7 @@ class LibrariesTest(unittest.TestCase):
         return [PORT] * 3
 
     def start_cluster(self, directory):
-        cluster = self.enterContext(Cluster(directory, PORT))
+        cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True))
         cluster.create(pathlib.Path(SERVER).resolve())
         with cluster.client(1) as admin:
             self.assertEqual(admin.retry('NS.CREATE', 'eventual', 'eventual'), DATABASES['eventual'])

@@ -172,6 +172,54 @@ const checks = {
     for (const node of [0, 1, 2]) await settle(() => visit(node, '/user'), null);
   },
 
+  // Node 3 serves ten users while it is partitioned for longer than their sessions' TTL, and then returns.
+  async express_session_outage() {
+    const session = require('express-session');
+    const {RedisStore} = require('connect-redis');
+    const clients = await nodeRedisClients();
+    const [one, , three] = clients;
+    const retry = async (client, ...command) => {
+      for (const until = Date.now() + 30000; ; await sleep(100)) {
+        try {
+          if ((await client.sendCommand(command)) === 'OK' || command[1] === 'default') return;
+        } catch (error) {
+          if (Date.now() > until) throw error;
+        }
+      }
+    };
+    const ttlMs = 6000;
+    const servers = await Promise.all([three, one].map(client => listen(express()
+      .use(session({store: new RedisStore({client}), secret: 'test', resave: false, saveUninitialized: false, rolling: true,
+        cookie: {maxAge: ttlMs}}))
+      .get('/login', (request, response) => response.json(request.session.user = 'ann'))
+      .get('/user', (request, response) => response.json(request.session.user ?? null)))));
+    const login = async () => ({cookie: (await fetch(servers[0] + '/login')).headers.get('set-cookie').split(';')[0]});
+    const users = [];
+    const visitAll = async server => {
+      for (const headers of users) {
+        const response = await fetch(server + '/user', {headers});
+        if (response.ok) assert.equal(await response.json(), 'ann');
+        else return false;
+      }
+      return true;
+    };
+    const keepVisiting = async ms => {
+      for (const until = Date.now() + ms; Date.now() < until; await sleep(200)) await visitAll(servers[0]);
+    };
+
+    if (mode === 'strong') await retry(one, 'NS.FALLBACK', 'default', 'ALLOW', 'AFTER', '100');
+    users.push(...await concurrently(5, login));
+    await keepVisiting(1000);
+    await three.sendCommand(['CLUSTER.CUT', '1', '2']);
+    await Promise.all([keepVisiting(3000), mode === 'eventual' && retry(one, 'NS.MODE', 'eventual', 'strong', 'WITHOUT', '3')]);
+    users.push(...await concurrently(5, login));
+    await keepVisiting(ttlMs + 1000);
+    assert.ok(await visitAll(servers[0]));
+    await three.sendCommand(['CLUSTER.CUT']);
+    await keepVisiting(3000);
+    assert.ok(await visitAll(servers[1]));
+  },
+
   async keyv() {
     const {Keyv} = require('keyv');
     const KeyvRedis = require('@keyv/redis').default;
