@@ -29,6 +29,7 @@ subdir('script')
 commands_lib = static_library(
   'quorate_commands',
   backup_views,
+  'api/audit.cc',
   'api/call.cc',
   'api/cluster.cc',
     'api/conflicts.cc',
@@ -36,6 +37,8 @@ commands_lib = static_library(
   'api/errors.cc',
   'api/health.cc',
   'api/history.cc',
+  'api/late_guards.cc',
+  'api/late_losses.cc',
   'api/namespaces.cc',
   'api/outages.cc',
   'api/readiness.cc',

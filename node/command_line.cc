@@ -16,6 +16,7 @@
 #include "node/journal.h"
 #include "node/node.h"
 #include "node/offline.h"
+#include "node/reply_json.h"
 #include "node/shutdown_timer.h"
 #include "node/trust.h"
 #include "node/users.h"
@@ -58,8 +59,11 @@ exit codes:
   78  invalid settings
 
 examples:
-  quorate-node init --node 1 --data /var/lib/quorate --members 1=10.0.0.1:7100,2=10.0.0.2:7100,3=10.0.0.3:7100
-  quorate-node run --config /etc/quorate.json
+  quorate-node init --node 1 --data quorate-data --members 1=127.0.0.1:7101
+  quorate-node run --node 1 --data quorate-data --members 1=127.0.0.1:7101
+  quorate-node run --config /etc/quorate/node.json
+
+A node that other machines can reach needs authentication; see docs/operate/secure-cluster.md.
 )";
 
 constexpr int kIoError = 74;
@@ -98,14 +102,17 @@ int Password() {
 }
 
 int RunNode(const Settings& settings, Journal& journal) {
+  Supervisor supervisor;
   for (DamageProof proof(settings);;) {
     ShutdownTimer shutdown;
     if (proof.is_pending()) sleep(1);
     proof.BeginAttempt();
-    absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(settings, journal, shutdown);
+    absl::StatusOr<std::unique_ptr<Node>> node =
+        Node::Start(settings, journal, supervisor, shutdown);
     if (!node.ok()) return FailToRun(journal, node.status());
     const int code = (*node)->Run(shutdown, proof);
     shutdown.Start(code == Node::kRestart ? kIoError : code);
+    if (code == Node::kRestart) supervisor.Restarting();
     node->reset();  // waits for the threads that use the disk
     if (code == Node::kRestart && shutdown.signal() == 0) continue;
     if (code > 0) return code;
@@ -174,7 +181,7 @@ int Main(std::vector<std::string_view> words) {
   Journal journal(STDERR_FILENO);
   if (!settings.ok())
     return verb == "run" ? FailToRun(journal, settings.status()) : Fail(settings.status());
-  if (verb == "config") std::fputs(Print(*settings).c_str(), stdout);
+  if (verb == "config") std::fputs(EscapeJsonControls(Print(*settings)).c_str(), stdout);
   if (verb == "config" || verb == "check-config") {
     const absl::Status files = CheckTrust(*settings);
     return files.ok() ? 0 : Fail(files);

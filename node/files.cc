@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
 #include "net/transport/tcp.h"
+#include "node/reply_json.h"
 #include "storage/system_error.h"
 
 namespace quorate {
@@ -111,9 +112,7 @@ absl::StatusOr<Json> ParseObject(std::string_view text, const std::string& path)
     if (!json.is_object()) return Wrong(path, "expected a JSON object, {\"NAME\": …}");
     return json;
   } catch (const Json::exception& error) {
-    // It goes on with what it has read, which may be a password's digest.
-    const std::string_view why = error.what();
-    return Wrong(path, why.substr(0, why.find("; last read")));
+    return Wrong(path, JsonErrorText(error.what()));
   }
 }
 

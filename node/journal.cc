@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "node/clocks.h"
+#include "node/reply_json.h"
 
 namespace quorate {
 namespace {
@@ -17,8 +18,8 @@ namespace {
 constexpr std::size_t kCutText = 100;  // of a line that is too long
 
 std::string Quoted(std::string_view text) {
-  return nlohmann::ordered_json(text).dump(-1, ' ', false,
-                                           nlohmann::ordered_json::error_handler_t::replace);
+  return EscapeJsonControls(nlohmann::ordered_json(text).dump(
+      -1, ' ', false, nlohmann::ordered_json::error_handler_t::replace));
 }
 
 std::string Date() {

@@ -41,6 +41,7 @@ node_lib = static_library(
   'users.cc',
   'version1_limits.cc',
   'monitor/alarm_log.cc',
+  'monitor/audit_log.cc',
   'monitor/late_events.cc',
   'monitor/etcd_metrics.cc',
   'monitor/cpu_watch.cc',

@@ -13,6 +13,7 @@
 #include "node/clocks.h"
 #include "node/descriptors.h"
 #include "node/lives.h"
+#include "node/monitor/audit_log.h"
 #include "node/monitor/monitor_metrics.h"
 #include "node/version1_limits.h"
 #include "storage/log/segment_files.h"
@@ -111,6 +112,7 @@ absl::StatusOr<Stores> OpenUntilProven(const Settings& settings, Journal& journa
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Journal& journal,
+                                                  Supervisor& supervisor,
                                                   const ShutdownTimer& shutdown) {
   // Before any thread: each would take the signals.
   absl::StatusOr<Poller> poller = Poller::Make({SIGHUP});
@@ -134,8 +136,8 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   effective.max_clients = FitMaxClients(settings.max_clients, extra_listeners, journal);
   effective.engine.kv.version1_sizes = stores->version1_sizes;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
-  std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
-                                      *std::move(trust), ports));
+  std::unique_ptr<Node> node(new Node(effective, journal, supervisor, *std::move(poller),
+                                      *std::move(stores), *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
       node->poller_, node->client_memory_, node->context_,
       [self = node.get()] { return self->Metrics(); }, node->trust_.admin, std::move(ports.admin));
@@ -144,10 +146,11 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   return node;
 }
 
-Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores stores, Trust trust,
-           Ports& ports)
+Node::Node(const Settings& settings, Journal& journal, Supervisor& supervisor, Poller poller,
+           Stores stores, Trust trust, Ports& ports)
     : settings_(settings),
       journal_(journal),
+      supervisor_(supervisor),
       now_(ReadClocks()),
       poller_(std::move(poller)),
       stores_(std::move(stores)),
@@ -173,6 +176,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   context_.metrics = [this] { return Metrics(); };
   context_.find_alarms = [this] { return alarm_log_.Track(view_->Alarms(ReadFacts()), now_.mono); };
   context_.on_etcd_call = [this](const FinishedCall& call) { etcd_metrics_.OnCall(call); };
+  context_.on_audit = [this](const api::AuditRecord& record) { LogAudit(journal_, record); };
   context_.process = &process_;
   if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
   context_.run_in_background = [this, jobs = std::uint64_t{0}](BackgroundJob job) mutable {

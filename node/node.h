@@ -52,6 +52,7 @@ class Node {
  public:
   // Opens the stores and the ports; nothing is said to anybody before `Run`.
   static absl::StatusOr<std::unique_ptr<Node>> Start(const Settings& settings, Journal& journal,
+                                                     Supervisor& supervisor,
                                                      const ShutdownTimer& shutdown);
   // Serves until a signal comes or the disk fails. Returns the process's exit code, or `kRestart`.
   int Run(ShutdownTimer& shutdown, DamageProof& proof);
@@ -67,8 +68,8 @@ class Node {
     std::vector<Fd> admin;
     std::vector<Fd> grpc;  // empty if there is none
   };
-  Node(const Settings& settings, Journal& journal, Poller poller, Stores stores, Trust trust,
-       Ports& ports);
+  Node(const Settings& settings, Journal& journal, Supervisor& supervisor, Poller poller,
+       Stores stores, Trust trust, Ports& ports);
 
   void Turn();
   // Logs why the host has stopped, and returns the result of `Run`.
@@ -105,6 +106,7 @@ class Node {
 
   const Settings settings_;
   Journal& journal_;
+  Supervisor& supervisor_;
   Now now_;
   Poller poller_;
   Stores stores_;
@@ -143,7 +145,6 @@ class Node {
   RespServer clients_;
   std::unique_ptr<Admin> admin_;
   rpc::Server grpc_;
-  Supervisor supervisor_;
   AlarmLog alarm_log_{journal_};
   std::optional<MonoTime> scrub_again_at_;  // set by the first scrub for a suspicion
   ClusterVersion logged_version_ = kClusterVersion1;

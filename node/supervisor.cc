@@ -2,6 +2,7 @@
 
 #include <systemd/sd-daemon.h>
 
+#include <chrono>
 #include <cstdint>
 
 namespace quorate {
@@ -12,8 +13,26 @@ Supervisor::Supervisor() {
 }
 
 void Supervisor::Ready(MonoTime now) {
+  StopKeepAlive();
   sd_notify(0, "READY=1");
   OnTimer(now);
+}
+
+void Supervisor::Restarting() {
+  if (span_.ns == 0 || keep_alive_.joinable()) return;
+  restarted_ = {};
+  keep_alive_ = std::thread(
+      [restarted = restarted_.get_future(), pause = std::chrono::nanoseconds(span_.ns / 2)] {
+        do {
+          sd_notify(0, "WATCHDOG=1");
+        } while (restarted.wait_for(pause) == std::future_status::timeout);
+      });
+}
+
+void Supervisor::StopKeepAlive() {
+  if (!keep_alive_.joinable()) return;
+  restarted_.set_value();
+  keep_alive_.join();
 }
 
 void Supervisor::Ending() { sd_notify(0, "STOPPING=1"); }

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "net/api/errors.h"
 
 namespace quorate {
 
@@ -17,8 +19,15 @@ std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Acc
       (access == Access::kWrite && grant >= Grant::kWrite) ||
       (access == Access::kAdmin && grant >= Grant::kAdmin);
   if (is_allowed) return std::nullopt;
-  return Error(ErrorCode::kNoPerm,
-               "this user lacks the permission for this command in this namespace; see users_file");
+  const char* const needed = access == Access::kAdmin   ? "admin"
+                             : access == Access::kWrite ? "write"
+                                                        : "read";
+  return Error(
+      ErrorCode::kNoPerm,
+      absl::StrCat(
+          "user ", ShownText(user->name), " lacks the ", needed, " permission on ",
+          name_space == kWholeCluster ? "all namespaces (*)" : "namespace " + ShownText(name_space),
+          "; see users_file"));
 }
 
 std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,

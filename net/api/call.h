@@ -24,6 +24,9 @@
 namespace quorate {
 
 class BackupViews;
+namespace api {
+struct AuditRecord;
+}  // namespace api
 
 // Of the steps since a scrub pass was requested, until it has ended.
 struct ScrubReport {
@@ -102,6 +105,7 @@ struct NodeContext {
   // nullptr: only the replica raises alarms, and nothing remembers since when.
   std::function<std::vector<Alarm>()> find_alarms = nullptr;
   std::function<void(const FinishedCall&)> on_etcd_call = nullptr;  // for the metrics
+  std::function<void(const api::AuditRecord&)> on_audit = nullptr;  // for the log
   // Of the connections of each port. Together they count towards max_clients.
   std::size_t resp_descriptors = 0;
   std::size_t grpc_descriptors = 0;
@@ -113,12 +117,20 @@ struct NodeContext {
 
 using Formatter = std::function<void(const service::Result&, ValueWriter&)>;
 
+// The client of a request.
+struct Caller {
+  const char* protocol = "";
+  std::string user = {};  // empty: the node has no users
+  std::string address = {};
+};
+
 class Call {
  public:
   explicit Call(NodeContext& node) : node_(node) {}
   virtual ~Call() = default;
 
   NodeContext& node() const { return node_; }
+  virtual Caller caller() const = 0;
   // For an immediate reply.
   virtual ValueWriter& reply() = 0;
   // `format` is called with the result, whatever it is, unless the client has disconnected.

@@ -6,6 +6,8 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "engine/eventual/clock.h"
+#include "net/api/data.h"
+#include "net/api/late_guards.h"
 #include "net/api/text_commands.h"
 
 namespace quorate::api {
@@ -130,6 +132,27 @@ void ListConflicts(Call& call, Arguments arguments) {
 void ListLateWrites(Call& call, Arguments arguments) {
   if (arguments.size() > 2) return call.Fail(GenericError("syntax error: NS.LATE name [from]"));
   ListRecords(call, arguments, api::ConflictKinds::kLateOnly);
+}
+
+void ListLateGuards(Call& call, Arguments arguments) {
+  if (arguments.size() > 2)
+    return call.Fail(GenericError("syntax error: NS.LATE.GUARDS name [from]"));
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  const std::string_view cursor = arguments.size() == 2 ? arguments[1] : "";
+  auto list = ValueOrFail(call, api::ListConflicts(*group, cursor, api::ConflictKinds::kLateOnly));
+  if (!list) return;
+  Run(call, *std::move(list), [&call, id = *group](api::Conflicts& page, ValueWriter& out) {
+    Expected<api::GuardedPage> guarded = api::AddGuards(call.node(), id, std::move(page));
+    if (!guarded.ok()) return call.WriteError(guarded.error(), out);
+    out.Map(2);
+    out.Bulk("page");
+    WriteConflicts(guarded->page, out);
+    out.Bulk("guards");
+    out.Array(guarded->guards.size());
+    for (const std::optional<Version>& guard : guarded->guards)
+      guard ? out.Bulk(api::VersionText(*guard)) : out.Null();
+  });
 }
 
 }  // namespace quorate::text

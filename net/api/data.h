@@ -1,14 +1,23 @@
 // net/api/data.h — transactions and results that RESP and gRPC have in common.
 #pragma once
 #include <optional>
+#include <string>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
 #include "engine/api/request.h"
 
 namespace quorate::api {
 
 // Of a transaction with one operation. Requires: it has succeeded.
 auto& OnlyResult(auto& result) { return std::get<TxnResult>(result.body).results.front(); }
+
+// "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as RESP replies show it.
+inline std::string VersionText(const Version& version) {
+  std::string text = absl::StrCat(version.era, ".", version.ord);
+  if (version.origin != 0) absl::StrAppend(&text, ".", version.origin);
+  return text;
+}
 
 // Writes the key, unless a version is expected and the key has another. `put`: a PutOp or a LeasedPutOp.
 // engine/kv/v1/translate.h recognizes this shape, so it works with members of every release.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "engine/kv/txn.h"
@@ -197,6 +198,11 @@ Error HistoryError(history::Status status) {
 std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueCommand& command) {
   const auto* const change = std::get_if<ChangeMembers>(&command);
   const ChangeMembers members = change == nullptr ? ChangeMembers{} : *change;
+  std::string name;  // or the ID
+  if (const auto* const create = std::get_if<CreateNamespace>(&command)) name = create->name;
+  if (const auto* const begin = std::get_if<BeginRestore>(&command)) name = begin->name;
+  if (const auto* const drop = std::get_if<DropNamespace>(&command))
+    name = std::to_string(drop->number.value());
   switch (status) {
     case CatalogueStatus::kCreated:
     case CatalogueStatus::kExists:
@@ -209,13 +215,14 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
     case CatalogueStatus::kNoSuchRestore:
       return RestoreEndedError();
     case CatalogueStatus::kNotFound:
-      return NoNamespaceError();
+      return NoNamespaceError(name);
     case CatalogueStatus::kBadName:
       return GenericError(
-          "invalid namespace name: use 1 to 64 characters from a-z, 0-9, \".\", \"_\" and "
-          "\"-\", starting with a letter");
+          absl::StrCat("invalid namespace name '", ShownText(name),
+                       "': use 1 to 64 characters from a-z, 0-9, \".\", \"_\" and \"-\", starting "
+                       "with a letter"));
     case CatalogueStatus::kOtherMode:
-      return Error(ErrorCode::kExists, "a namespace with this name exists in the other mode");
+      return Error(ErrorCode::kExists, "namespace " + name + " exists in the other mode");
     case CatalogueStatus::kNotSupported:
       return GenericError("the default namespace cannot be dropped");
     case CatalogueStatus::kLimit:
@@ -253,8 +260,10 @@ std::optional<Error> CatalogueLoadingError(const NodeContext& node) {
                "this node is still loading the list of namespaces; retry shortly");
 }
 
-Error NoNamespaceError() {
-  return Error(ErrorCode::kNoNamespace, "namespace does not exist; NS.LIST lists the namespaces");
+Error NoNamespaceError(std::string_view name) {
+  return Error(ErrorCode::kNoNamespace,
+               absl::StrCat("ns=", ShownText(name),
+                            ": namespace does not exist; NS.LIST lists the namespaces"));
 }
 
 Error ExecAbortedError() {
@@ -267,6 +276,12 @@ Error LoginThrottledError() {
 }
 
 std::string NameOfSpace(const NodeContext& node, GroupId group) { return node.view.NameOf(group); }
+
+std::string ShownText(std::string_view text) {
+  constexpr std::size_t kMaxShownBytes = 64;
+  return absl::CHexEscape(std::string(text.substr(0, kMaxShownBytes))) +
+         (text.size() > kMaxShownBytes ? "..." : "");
+}
 
 std::string LimitsText(const NodeContext& node) {
   const KvLimits& limits = node.settings.engine.kv;

@@ -30,7 +30,7 @@ Error HistoryError(history::Status status);
 std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueCommand& command);
 // nullopt once this node has loaded the list of namespaces.
 std::optional<Error> CatalogueLoadingError(const NodeContext& node);
-Error NoNamespaceError();
+Error NoNamespaceError(std::string_view name);
 Error ExecAbortedError();
 Error LoginThrottledError();
 
@@ -44,5 +44,7 @@ std::optional<SizeLimit> ExceededLimit(const NodeContext& node, const service::R
 // Narrows a TOOBIG error from all limits to `limit`. Other errors are returned unchanged.
 Error NamingLimit(const NodeContext& node, Error error, std::optional<SizeLimit> limit);
 std::string NameOfSpace(const NodeContext& node, GroupId group);
+// The start of what a client has sent, with C escapes, for an error or the log.
+std::string ShownText(std::string_view text);
 
 }  // namespace quorate

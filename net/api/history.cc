@@ -53,7 +53,11 @@ Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, Gro
 Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
                                                 const history::Configure& retention) {
   const history::Step step = retention;
-  return WriteToHistory(node, group, {&step, 1});
+  Expected<Operation<service::Result>> write = WriteToHistory(node, group, {&step, 1});
+  if (write.ok())
+    write->action =
+        HistoryAction(NameOfSpace(node, group), retention.max_revisions, retention.max_bytes);
+  return write;
 }
 
 }  // namespace quorate::api

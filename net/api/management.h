@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/history/request.h"
+#include "net/api/audit.h"
 #include "net/api/errors.h"
 
 namespace quorate::api {
@@ -26,6 +27,12 @@ template <class T>
 struct Operation {
   service::Request request;
   std::function<Expected<T>(const NodeContext&, const service::Result&)> finish;
+  std::optional<AuditedAction> action = {};  // only if `ActionOf` cannot describe the request
+
+  // nullopt: it is not audited.
+  std::optional<AuditedAction> Describe(const NodeContext& node) const {
+    return action ? action : ActionOf(node, request);
+  }
 };
 
 // ---- namespaces.cc

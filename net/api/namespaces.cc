@@ -4,7 +4,7 @@ namespace quorate::api {
 
 Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name) {
   if (const std::optional<GroupId> group = node.view.FindNamespace(name)) return *group;
-  return CatalogueLoadingError(node).value_or(NoNamespaceError());
+  return CatalogueLoadingError(node).value_or(NoNamespaceError(name));
 }
 
 Namespace NamespaceOf(const NodeContext& node, GroupId group) {
@@ -29,8 +29,7 @@ Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group) {
   const std::optional<GroupStatus> raft = node.view.StatusOf(group);
   if (raft && raft->is_being_repaired) return RefusalError(node, group, Refusal::kLoading);
   if (const std::optional<StateSummary> state = node.view.StateOf(group)) return *state;
-  return Error(ErrorCode::kNoReplica,
-               "this node has no replica of the namespace; try another node");
+  return RefusalError(node, group, Refusal::kNoReplica);
 }
 
 }  // namespace quorate::api

@@ -11,6 +11,12 @@ constexpr std::uint64_t kMaxFallbackDelayMs = 86'400'000;
 
 Error NotAppliedError(const char* why) { return GenericError(absl::StrCat("not applied: ", why)); }
 
+std::optional<Error> InNamespace(const NodeContext& node, GroupId group,
+                                 std::optional<Error> error) {
+  if (error) error->text = absl::StrCat("ns=", NameOfSpace(node, group), ": ", error->text);
+  return error;
+}
+
 Error FallbackModeError() {
   return {ErrorCode::kWrongMode,
           "not applied: fallback is for strong namespaces; an eventual one needs no quorum"};
@@ -26,9 +32,16 @@ Error LateLimitError(const NodeContext& node, GroupId group) {
                                    NodeIdsText(late.owed_by), ", or remove it with --lost"));
 }
 
-Error SwitchRefusalError(const NodeContext& node, GroupId group, SwitchStatus status) {
-  return status == SwitchStatus::kLateListFull ? LateLimitError(node, group)
-                                               : NotAppliedError(RefusalText(status));
+Error SwitchRefusalError(const NodeContext& node, const service::SwitchNamespace& request,
+                         SwitchStatus status) {
+  Error error = status == SwitchStatus::kLateListFull ? LateLimitError(node, request.group)
+                                                      : NotAppliedError(RefusalText(status));
+  if (status == SwitchStatus::kNotAMember) {
+    NodeSet unknown = request.absent;
+    for (const auto& member : node.members) Remove(unknown, member.first);
+    error.text += ": node " + NodeIdsText(unknown.empty() ? request.absent : unknown);
+  }
+  return InNamespace(node, request.group, std::move(error)).value();
 }
 
 std::optional<Error> PolicyError(const NodeContext& node, GroupId group, LateStatus status) {
@@ -66,21 +79,29 @@ std::optional<Error> ObstacleError(const NodeContext& node, GroupId group,
   UNREACHABLE("an obstacle is in the list");
 }
 
-std::optional<Error> FallbackError(const NodeContext& node, const FallbackOrder& order,
-                                   const service::Result& result) {
-  if (std::optional<Error> error = ResultError(node, result)) return error;
+// Requires: the request is done, and an inspection has found a leader.
+std::optional<Error> FallbackRefusal(const NodeContext& node, const FallbackOrder& order,
+                                     const service::Result& result) {
   if (const auto* const obstacle = std::get_if<FallbackObstacle>(&result.body))
     return ObstacleError(node, order.group, *obstacle);
   if (const auto* const reply = std::get_if<LateReply>(&result.body))
     return PolicyError(node, order.group, reply->status);
   const auto& seen = std::get<Inspection>(result.body);
-  if (seen.leader == NodeId()) return RefusalError(node, order.group, Refusal::kNoLeader);
   if (order.action == FallbackAction::kDeny) return std::nullopt;
   if (seen.outlook.now.mode != Mode::kStrong) return FallbackModeError();
   if (seen.outlook.guards.has_history)
     return PolicyError(node, order.group, LateStatus::kHasHistory);
   return PolicyError(node, order.group,
                      seen.outlook.guards.is_late_list_full ? LateStatus::kFull : LateStatus::kDone);
+}
+
+std::optional<Error> FallbackError(const NodeContext& node, const FallbackOrder& order,
+                                   const service::Result& result) {
+  if (std::optional<Error> error = ResultError(node, result)) return error;
+  const auto* const seen = std::get_if<Inspection>(&result.body);
+  if (seen != nullptr && seen->leader == NodeId())
+    return RefusalError(node, order.group, Refusal::kNoLeader);
+  return InNamespace(node, order.group, FallbackRefusal(node, order, result));
 }
 
 std::string FallbackWarningOf(FallbackAction action) {
@@ -110,13 +131,13 @@ std::optional<Error> SwitchOptionsError(const NodeContext& node,
 }
 
 Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request) {
-  return {request,
-          [group = request.group](const NodeContext& node,
-                                  const service::Result& result) -> Expected<SwitchReply> {
-            Expected<SwitchReply> reply = BodyOf<SwitchReply>(node, result);
-            if (!reply.ok() || !IsRefusal(reply->status)) return reply;
-            return SwitchRefusalError(node, group, reply->status);
-          }};
+  return {
+      request,
+      [request](const NodeContext& node, const service::Result& result) -> Expected<SwitchReply> {
+        Expected<SwitchReply> reply = BodyOf<SwitchReply>(node, result);
+        if (!reply.ok() || !IsRefusal(reply->status)) return reply;
+        return SwitchRefusalError(node, request, reply->status);
+      }};
 }
 
 Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
@@ -126,7 +147,7 @@ Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
     if (!seen.ok() || seen->leader == NodeId()) return seen;
     const bool force = request.force && node.view.cluster_version() >= kClusterVersion6;
     if (const auto refusal = WhyRefused({request.mode, 0, request.absent, force}, seen->outlook))
-      return SwitchRefusalError(node, request.group, *refusal);
+      return SwitchRefusalError(node, request, *refusal);
     return Without(*seen, request.absent);
   };
   return {service::InspectNamespace{request.group}, finish};

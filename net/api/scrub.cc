@@ -20,7 +20,10 @@ void Scrub(Call& call, Arguments arguments) {
     return call.Fail(GenericError("syntax error: CLUSTER.SCRUB START | STATUS"));
   NodeProcess* const process = call.node().process;
   if (process == nullptr) return call.Fail(GenericError("this node has no files to scrub"));
-  if (starts) process->RequestScrub();
+  if (starts) {
+    process->RequestScrub();
+    api::AuditDone(call, {"scrub"});
+  }
   const NodeProcess::ScrubReports reports = process->scrub_reports();
   ValueWriter& out = call.reply();
   out.Map(4);

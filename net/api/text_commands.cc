@@ -161,6 +161,14 @@ const char* MemberStateName(MemberState state) {
   return state == MemberState::kJoining ? "comes" : "goes";
 }
 
+// What the clients of this node can do, if its replica is healthy.
+const char* AvailabilityOf(const NodeContext& node, GroupId id, const GroupDetails& group) {
+  const FallbackPhase phase = node.view.LateOf(id).fallback.phase;
+  if (phase == FallbackPhase::kActive) return "fallback";
+  if (!group.has_quorum) return group.mode == Mode::kEventual ? "local" : "no quorum";
+  return phase == FallbackPhase::kOff ? "ok" : "draining";
+}
+
 // A namespace that replays its log may show an earlier mode. A repair does not count, since it may need a quorum.
 std::optional<Error> ListLoadingError(const NodeContext& node) {
   if (auto loading = CatalogueLoadingError(node)) return loading;
@@ -369,8 +377,11 @@ void ChangeMembership(Call& call, const MemberArguments& arguments) {
   ChangeMembers change;
   change.remove = NodeOf(arguments.remove.value_or("0"));
   change.add = NodeOf(arguments.add.value_or("0"));
-  if ((arguments.remove && change.remove == NodeId()) || (arguments.add && change.add == NodeId()))
-    return call.Fail(GenericError("invalid node ID: expected a number from 1 to 4294967295"));
+  for (const std::optional<std::string_view>& id : {arguments.remove, arguments.add}) {
+    if (id && NodeOf(*id) == NodeId())
+      return call.Fail(GenericError(
+          "invalid node ID: expected a number from 1 to 4294967295, not '" + ShownText(*id) + "'"));
+  }
   if (arguments.add) {
     const absl::StatusOr<std::string> address = api::ParsePeerAddress(arguments.address);
     if (!address.ok())
@@ -428,13 +439,14 @@ void DescribeCluster(Call& call, Arguments /*arguments*/) {
   out.Array(groups.size());
   for (const GroupId id : groups) {
     const GroupDetails group = node.view.DetailsOf(id).value();
-    out.Map(6);
+    out.Map(7);
     WriteField("name", node.view.NameOf(id), out);
     WriteField("leader", group.leader.value(), out);
     WriteField("term", group.term.value(), out);
     WriteField("commit", group.commit.value(), out);
     WriteField("applied", group.applied.value(), out);
     WriteField("state", NameOf(group.health), out);
+    WriteField("availability", AvailabilityOf(node, id, group), out);
   }
 }
 

@@ -3,6 +3,7 @@
 // Model: each function parses the user's text, runs an operation of management.h, and replies to `call`.
 #pragma once
 #include <concepts>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -25,15 +26,25 @@ inline Error Reworded(const Error& error) {
   return GenericError("it is there already: " + error.text + "; use NS.MODE to switch it");
 }
 
+// nullptr without an action.
+inline std::shared_ptr<api::AuditEntry> OpenAudit(const Call& call,
+                                                  std::optional<api::AuditedAction> action) {
+  if (!action) return nullptr;
+  return std::make_shared<api::AuditEntry>(call.node(), call.caller(), *std::move(action));
+}
+
 // Replies with the operation's error, or calls `format(value, out)`.
 template <class T, class Format>
 void Run(Call& call, api::Operation<T> operation, Format format) {
-  call.Submit(std::move(operation.request), [&call, finish = std::move(operation.finish), format](
-                                                const service::Result& result, ValueWriter& out) {
-    Expected<T> value = finish(call.node(), result);
-    if (!value.ok()) return call.WriteError(Reworded(value.error()), out);
-    format(*value, out);
-  });
+  const std::shared_ptr<api::AuditEntry> audit = OpenAudit(call, operation.Describe(call.node()));
+  call.Submit(std::move(operation.request),
+              [&call, finish = std::move(operation.finish), format, audit](
+                  const service::Result& result, ValueWriter& out) {
+                Expected<T> value = finish(call.node(), result);
+                if (audit) value.ok() ? audit->Finish(result) : audit->Fail(value.error());
+                if (!value.ok()) return call.WriteError(Reworded(value.error()), out);
+                format(*value, out);
+              });
 }
 // Replies OK if the operation succeeds.
 void RunHistoryWrite(Call& call, Expected<api::Operation<service::Result>> write);
@@ -53,6 +64,8 @@ inline void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter&
   for (const NodeId node : nodes) out.Integer(node.value());
 }
 
+void WriteLosses(const std::vector<api::LateLoss>& losses, ValueWriter& out);
+
 std::optional<Mode> ParseMode(std::string_view word);
 // nullopt: it has replied with an error, or the command will run again (`Call::AwaitCatalogue`).
 std::optional<GroupId> FindNamespace(Call& call, std::string_view name);
@@ -68,6 +81,8 @@ void ShowOrSetQuota(Call& call, Arguments arguments);
 void ShowOrSetHistory(Call& call, Arguments arguments);
 void ListConflicts(Call& call, Arguments arguments);
 void ListLateWrites(Call& call, Arguments arguments);
+void ListLateGuards(Call& call, Arguments arguments);
+void ListLossesOfDrop(Call& call, Arguments arguments);
 void ClearLateWrites(Call& call, Arguments arguments);
 void ChangeFallback(Call& call, Arguments arguments);
 void DescribeCluster(Call& call, Arguments arguments);

@@ -5,6 +5,7 @@
 #include "engine/history/range_rows.h"
 #include "net/etcd/checks.h"
 #include "net/etcd/range.h"
+#include "net/grpc/requests.h"
 
 namespace quorate::rpc {
 namespace etcd {
@@ -154,14 +155,28 @@ void ServePut(Rpc& rpc, const pb::PutRequest& request) {
 }
 
 void ServeDeleteRange(Rpc& rpc, const pb::DeleteRangeRequest& request) {
-  if (IsValid(rpc, Check(request)) && MayWrite(rpc, request))
-    AskLoneStep<pb::DeleteRangeResponse>(rpc, StepOf(request));
+  if (!IsValid(rpc, Check(request)) || !MayWrite(rpc, request)) return;
+  if (!request.range_end().empty() && GroupOf(rpc))
+    rpc.Audit(api::RangeDeleteAction(rpc.name_space(), request.key(), request.range_end()));
+  AskLoneStep<pb::DeleteRangeResponse>(rpc, StepOf(request));
+}
+
+void AuditFirstRangeDelete(Rpc& rpc, const history::Steps& steps) {
+  for (const history::Step& step : steps) {
+    const auto* const erase = std::get_if<history::Erase>(&step);
+    if (erase == nullptr || erase->keys.end.empty() || !GroupOf(rpc)) continue;
+    const auto& [start, end] = erase->keys;
+    api::AuditedAction action = api::RangeDeleteAction(rpc.name_space(), start, end);
+    action.detail += api::kIfBranchRuns;
+    return rpc.Audit(std::move(action));
+  }
 }
 
 void ServeTxn(Rpc& rpc, const pb::TxnRequest& request) {
   if (!IsValid(rpc, Check(request, rpc.node().settings))) return;
   FlatTxn txn(request);
   if (history::Writes(txn.steps) && !MayWrite(rpc, request)) return;
+  AuditFirstRangeDelete(rpc, txn.steps);
   AskAndReply<pb::TxnResponse>(
       rpc, txn.steps, txn.is_serializable,
       [outline = std::move(txn.outline)](history::Result& result, pb::TxnResponse& out) {
@@ -171,6 +186,7 @@ void ServeTxn(Rpc& rpc, const pb::TxnRequest& request) {
 }
 
 void ServeCompact(Rpc& rpc, const pb::CompactionRequest& request) {
+  if (GroupOf(rpc)) rpc.Audit(api::CompactAction(rpc.name_space(), request.revision()));
   const history::Step step = history::Compact{request.revision()};
   AskAndReply<pb::CompactionResponse>(rpc, {&step, 1}, false,
                                       [](auto& /*result*/, auto& /*out*/) {});

@@ -89,6 +89,7 @@ void ServeSnapshot(Rpc& rpc, const pb::SnapshotRequest& /*request*/) {
   const history::Step step = history::Read{.keys = {"backup"}, .count_only = true};
   Ask(rpc, {&step, 1}, false, [&rpc](history::Result& result, const service::Result& whole) {
     if (result.status != history::Status::kOk) return rpc.Finish(StatusOf(rpc, result.status));
+    rpc.Audit({"backup", rpc.name_space()});
     auto& stream = rpc.state<std::shared_ptr<SnapshotStream>>();
     stream = std::make_shared<SnapshotStream>(rpc);
     stream->Start(whole.group);
@@ -169,6 +170,7 @@ void ServeMoveLeader(Rpc& rpc, const pb::MoveLeaderRequest& request) {
   if (target.value() != request.targetid() || !Contains(raft->configuration.incoming, target))
     return rpc.Finish(ServerError(Code::kFailedPrecondition, "bad leader transferee"));
   if (target != raft->leader) {
+    rpc.Audit(api::TransferAction(rpc.name_space(), target));
     if (const std::optional<Error> error = api::TransferLeader(node, *group, target))
       return rpc.Fail(Code::kFailedPrecondition, *error);
   }

@@ -20,6 +20,7 @@ constexpr int kMaxAbortAttempts = 4;
 // Fails the call with the operation's error, or calls `then(value)`.
 template <class T, class Then>
 void RunOperation(Rpc& rpc, api::Operation<T> operation, Then then) {
+  if (auto action = operation.Describe(rpc.node())) rpc.Audit(*std::move(action));
   AskOrFail(rpc, {}, std::move(operation.request),
             [&rpc, finish = std::move(operation.finish), then](const service::Result& result) {
               Expected<T> value = finish(rpc.node(), result);
@@ -46,6 +47,7 @@ void RunSetHistory(Rpc& rpc, const history::Configure& retention,
   auto write = api::SetHistory(rpc.node(), *group, retention);
   const bool is_strong = api::NamespaceOf(rpc.node(), *group).mode == Mode::kStrong;
   if (!write.ok()) return rpc.Fail(is_strong ? HistoryNeedsUpgrade() : HistoryNeedsStrongMode());
+  if (auto action = write->Describe(rpc.node())) rpc.Audit(*std::move(action));
   rpc.Ask({*group, Mode::kStrong}, std::move(write->request),
           [&rpc, finish = write->finish, then = std::move(then)](const service::Result& result) {
             Expected<service::Result> done = finish(rpc.node(), result);

@@ -302,10 +302,26 @@ void FillOperation(OpResult& op, const std::optional<std::string>& key_of_get,
   if (op.value) out.set_next(*op.value);
 }
 
+// The first one of each branch.
+void AuditRangeDeletes(Rpc& rpc, const v1::TxnRequest& request) {
+  if (!GroupOf(rpc)) return;  // the call fails, or is handled again
+  for (const auto* const branch : {&request.success(), &request.failure()}) {
+    const auto found = std::find_if(branch->begin(), branch->end(),
+                                    [](const v1::Operation& op) { return op.has_delete_range(); });
+    if (found == branch->end()) continue;
+    api::AuditedAction action = api::RangeDeleteAction(
+        rpc.name_space(), found->delete_range().start(), found->delete_range().end());
+    if (!request.compares().empty() || branch == &request.failure())
+      action.detail += api::kIfBranchRuns;
+    rpc.Audit(std::move(action));
+  }
+}
+
 void HandleTxn(Rpc& rpc, const v1::TxnRequest& request) {
   NativeTxn txn(request);
   if (txn.writes && !rpc.Require(Access::kWrite)) return;
   if (txn.error != nullptr) return rpc.Fail(GenericError(txn.error));
+  AuditRangeDeletes(rpc, request);
   RunWithOptions(rpc, request, std::move(txn.execute),
                  [&rpc, keys = std::move(txn.keys)](service::Result& result) {
                    auto& done = std::get<TxnResult>(result.body);
@@ -411,6 +427,7 @@ void AskOneStep(Rpc& rpc, const history::Step& step,
 }
 
 void HandleCompact(Rpc& rpc, const v1::CompactRequest& request) {
+  if (GroupOf(rpc)) rpc.Audit(api::CompactAction(rpc.name_space(), request.revision()));
   AskOneStep<v1::CompactResponse>(rpc, history::Compact{request.revision()},
                                   [](const auto& /*done*/, auto& /*response*/) {});
 }

@@ -27,7 +27,8 @@ std::optional<GroupId> FindGroup(Rpc& rpc) {
   if (group.ok()) return *group;
   if (api::IsUnknown(group) && rpc.AwaitCatalogue()) return std::nullopt;
   Error error = group.error();
-  if (error.code == ErrorCode::kNoNamespace) error.text = "the namespace does not exist";
+  if (error.code == ErrorCode::kNoNamespace)
+    error.text = "ns=" + ShownText(rpc.name_space()) + ": the namespace does not exist";
   rpc.Fail(error);
   return std::nullopt;
 }

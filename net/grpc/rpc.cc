@@ -316,6 +316,8 @@ void Rpc::Finish(Status status) {
       (status.code == Code::kDeadlineExceeded ||
        (status.code == Code::kUnauthenticated && !method_->streams_responses && !cleanup_)))
     status = etcd::TimedOut(ErrorOutcome::kUnknown);
+  for (api::AuditEntry& audit : audits_)
+    status.ok() ? audit.Succeed() : audit.Fail(status.outcome, status.message);
   if (status.ok()) cleanup_.reset();
   Release();
   scheduler_.Count(status.code);
@@ -336,6 +338,13 @@ void Rpc::Ask(const service::Scope& scope, service::Request&& request,
   node().service.Submit(*connection_, std::move(request));
   asked_.push_back({std::move(then), request_bytes_});
   asked_bytes_ += request_bytes_;
+}
+
+void Rpc::Audit(api::AuditedAction action) {
+  if (is_finished_) return;
+  audits_.emplace_back(
+      node(), Caller{method_->is_etcd ? "etcd" : "grpc", user_ ? user_->name : "", peer_.address},
+      std::move(action));
 }
 
 void Rpc::SetCleanup(KeyCleanup cleanup) {

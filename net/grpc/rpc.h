@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "net/api/audit.h"
 #include "net/grpc/methods.h"
 #include "net/grpc/scheduler.h"
 
@@ -65,6 +66,8 @@ class Rpc {
   void Fail(Code code, const Error& error) { Finish(ToStatus(code, error)); }
   // The call has changed something, so a later failure has an unknown outcome.
   void NoteWritten() { has_written_ = true; }
+  // Logs the action with the call's status, once it has one.
+  void Audit(api::AuditedAction action);
   bool is_finished() const { return is_finished_; }
 
   // Results arrive in the order of the requests.
@@ -188,6 +191,7 @@ class Rpc {
   std::function<void()> on_writable_;
   std::optional<Scheduler::Timers::iterator> timer_;
   std::optional<ResponseBudget::Reservation> reservation_;
+  std::list<api::AuditEntry> audits_;
   std::any state_;
 };
 

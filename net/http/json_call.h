@@ -60,11 +60,13 @@ class JsonCall final : public Call {
   }
 
   // The handler is kept, because it may have to run again.
-  void Run(std::function<void(Call&)> handler) {
+  void Run(Caller caller, std::function<void(Call&)> handler) {
+    caller_ = std::move(caller);
     handler_ = std::move(handler);
     handler_(*this);
   }
 
+  Caller caller() const override { return caller_; }
   ValueWriter& reply() override { return writer_; }
   void Submit(service::Request&& request, Formatter format) override {
     connection_ = node().service.Open();
@@ -100,6 +102,7 @@ class JsonCall final : public Call {
   }
 
  private:
+  Caller caller_;
   TreeWriter writer_;
   std::optional<service::ConnectionId> connection_;
   std::function<void(Call&)> handler_;

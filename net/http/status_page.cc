@@ -276,15 +276,16 @@ std::string PageHead(const std::string& title, const char* more_head = "") {
 }
 
 // Its time, node and operation. Old records name no winner.
-std::string ConflictWriteCells(const RespReply& write) {
+std::string ConflictWriteCells(const RespReply& write, const RespReply* refresh = nullptr) {
   if (write.kind == RespReply::Kind::kNull) return "<td colspan=2>unknown</td>";
   const std::int64_t ms = write.Find("time_ms")->integer;
   if (ms == 0) return Element("td", "strong " + write.Find("operation")->text) + "<td></td>";
   std::string time = UtcText(ms / 1'000);
   time.insert(time.size() - 1, absl::StrCat(".", absl::Dec(ms % 1'000, absl::kZeroPad3)));
   const char* const where = write.Find("node")->integer != 0 ? "node" : "origin";
-  return Element("td", absl::StrCat(write.Find("operation")->text, " at ", where, " ",
-                                    write.Find(where)->integer)) +
+  const bool is_ttl_change = refresh != nullptr && refresh->integer != 0;
+  return Element("td", absl::StrCat(is_ttl_change ? "TTL change" : write.Find("operation")->text,
+                                    " at ", where, " ", write.Find(where)->integer)) +
          Element("td", time);
 }
 
@@ -305,7 +306,8 @@ std::string ConflictSection(const RespReply& reply) {
     const RespReply* const late = record->Find("late");
     absl::StrAppend(
         &html, "<tr>", Element("td", absl::CHexEscape(record->Find("key")->text), "name"),
-        ConflictWriteCells(*record->Find("loser")), ConflictWriteCells(*record->Find("winner")),
+        ConflictWriteCells(*record->Find("loser"), record->Find("refresh")),
+        ConflictWriteCells(*record->Find("winner")),
         late == nullptr ? "" : Element("td", "late list: " + late->text, "warn"), "</tr>\n");
   }
   return html + "</tbody></table>\n";

@@ -44,6 +44,7 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
   const absl::Status opened =
       node.backups->Open(call.id(), read.group, node.view.read_clock(), node.now.mono);
   if (!opened.ok()) return out.Error(std::string(opened.message()));
+  api::AuditDone(call, {"backup", call.state().backup_namespace});
   const std::optional<history::State>& history = state->stored_history;
   const std::pair<const char*, std::uint64_t> numbers[] = {
       {"id", read.group.value()},
@@ -134,9 +135,11 @@ void RunNamespaceRestore(Session& call, Words words) {
   call.node().service.JoinRestore(call.id(), restore);
   api::Operation<GroupId> begin =
       api::ChangeCatalogue(BeginRestore{std::string(words[1]), restore});
-  call.Submit(std::move(begin.request), [&call, finish = std::move(begin.finish)](
+  const auto audit = text::OpenAudit(call, begin.Describe(call.node()));
+  call.Submit(std::move(begin.request), [&call, audit, finish = std::move(begin.finish)](
                                             const service::Result& result, ValueWriter& out) {
     Expected<GroupId> group = finish(call.node(), result);
+    group.ok() ? audit->Succeed() : audit->Fail(group.error());
     if (!group.ok()) return call.WriteError(group.error(), out);
     const CatalogueStatus status = std::get<CatalogueReply>(result.body).status;
     out.Map(3);

@@ -95,6 +95,8 @@ void Kill(Session& call, Words words) {
     call.sessions().open.erase(id);
     call.sessions().killed.push_back(id);
   }
+  if (killed > 0)
+    api::AuditDone(call, {.operation = "client.kill", .detail = absl::StrCat("clients=", killed)});
   if (!is_old) return call.reply().Integer(killed);
   if (killed == 0) return call.Error("ERR No such client");
   call.Ok();

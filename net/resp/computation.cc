@@ -3,12 +3,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/api/audit.h"
 #include "net/resp/table.h"
 
 namespace quorate {
 
 TxnResult Computation::Execute(const Txn& txn) {
   TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
+  caller_.has_flushed |= api::FindRangeDelete(txn) != nullptr;
   if (result.status == ReplyStatus::kTooBig)
     AbortAsTooBig(ExceededLimit(Summarize(txn), rows_.sizes()));
   if (out_.size() > max_reply_bytes()) AbortAsTooBig(SizeLimit::kBytesReturned);
@@ -70,6 +72,7 @@ CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, Re
 
 service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& workspace) {
   reply_.clear();
+  caller_.has_flushed = false;
   Computation computation(workspace, caller_, reply_, version_);
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
@@ -79,6 +82,7 @@ service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& worksp
   }
   caller_.cursors.Share(workspace);
   if (!computation.is_aborted()) return Verdict::kKeepWrites;
+  caller_.has_flushed = false;
   std::string().swap(reply_);
   computation.reply().Error(computation.error());
   return Verdict::kDiscardWrites;

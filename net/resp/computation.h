@@ -25,6 +25,7 @@ struct CommandInfo;
 struct ProcedureCaller {
   ProcedureCursors cursors;
   GroupId home;
+  bool has_flushed = false;  // in the last run, unless its writes were discarded
 };
 
 class Computation {
@@ -100,6 +101,7 @@ class CommandProcedure final : public service::Procedure {
   std::size_t request_bytes() const override { return request_bytes_; }
   std::size_t reply_bytes() const override { return reply_.size(); }
   const std::string& reply() const { return reply_; }
+  bool has_flushed() const { return caller_.has_flushed; }
   bool is_exec() const { return form_ == Form::kArrayOfReplies; }
 
  private:

@@ -1,5 +1,6 @@
 // FLUSHDB and FLUSHALL. A small strong namespace is emptied by one transaction. Any other is emptied page by page, with
 // reads and unconditional deletes that both modes take, so that no step holds up the node.
+#include <memory>
 #include <utility>
 
 #include "net/api/data.h"
@@ -23,7 +24,10 @@ class NamespaceFlush {
   NamespaceFlush(Session& call, std::vector<GroupId> groups)
       : call_(&call), groups_(std::move(groups)) {}
 
-  void Begin() const {
+  void Begin() {
+    audit_ = std::make_shared<api::AuditEntry>(
+        call_->node(), call_->caller(),
+        api::FlushAction(NameOfSpace(call_->node(), groups_.back())));
     const std::optional<StateSummary> state = call_->node().view.StateOf(groups_.back());
     const bool is_atomic = state && state->standing.mode == Mode::kStrong &&
                            state->stored_rows <= kMaxAtomicFlush.rows &&
@@ -86,6 +90,7 @@ class NamespaceFlush {
   }
 
   void EndNamespace(ValueWriter& out) {
+    audit_->Succeed();
     has_deleted_ = true;
     groups_.pop_back();
     if (groups_.empty()) return out.Simple("OK");
@@ -95,6 +100,7 @@ class NamespaceFlush {
   bool ReportsFailure(const service::Result& result, ValueWriter& out) const {
     const std::optional<Error> error = ResultError(call_->node(), result);
     if (!error) return false;
+    audit_->Fail(has_deleted_ ? ErrorOutcome::kUnknown : error->outcome, error->message());
     out.Error(
         has_deleted_
             ? "INDOUBT some keys may have been deleted; repeat the command. It was stopped by: " +
@@ -104,7 +110,8 @@ class NamespaceFlush {
   }
 
   Session* call_;
-  std::vector<GroupId> groups_;  // the last one is being emptied
+  std::vector<GroupId> groups_;             // the last one is being emptied
+  std::shared_ptr<api::AuditEntry> audit_;  // of that one
   bool has_deleted_ = false;
 };
 

@@ -17,13 +17,6 @@
 namespace quorate {
 namespace {
 
-// "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as replies tell it.
-std::string Show(const Version& version) {
-  std::string text = absl::StrCat(version.era, ".", version.ord);
-  if (version.origin != 0) absl::StrAppend(&text, ".", version.origin);
-  return text;
-}
-
 std::optional<Version> ParseVersion(std::string_view word) {
   std::uint64_t parts[3] = {};
   std::size_t count = 0;
@@ -108,7 +101,7 @@ void FormatRowWithMeta(const service::Result& result, ValueWriter& out) {
   out.Bulk("value");
   FormatRowValue(result, out);
   out.Bulk("version");
-  out.Bulk(Show(row.version));
+  out.Bulk(api::VersionText(row.version));
   out.Bulk("expires_ms");
   out.Integer(static_cast<std::int64_t>(result.clock.ToCalendar(row.expiry_ms)));
   out.Bulk("revision");
@@ -153,7 +146,7 @@ void SubmitKvWrite(Session& call, service::Execute write, const KvWriteOptions& 
 void FormatKvPut(const TxnResult& put, ValueWriter& out) {
   if (put.status != ReplyStatus::kOk) return out.Null();
   const std::optional<Version> version = api::VersionAfterPut(put);
-  out.Bulk(version ? Show(*version) : "");
+  out.Bulk(version ? api::VersionText(*version) : "");
 }
 
 // There is no result if the request ID was that of a write whose condition failed.

@@ -46,7 +46,11 @@ void RunClusterResetClock(Session& call, Words words) {
       is_forced ? api::ClockResetKind::kPassTimestamps : api::ClockResetKind::kKeepTtls;
   const auto reset = text::ValueOrFail(call, api::PlanClockReset(call.node(), kind));
   if (!reset) return;
-  text::Run(call, api::ChangeCatalogue(reset->calendar),
+  api::Operation<GroupId> change = api::ChangeCatalogue(reset->calendar);
+  change.action = api::AuditedAction{
+      .operation = "clock.reset",
+      .detail = absl::StrCat("correction_ms=", reset->correction_ms, is_forced ? ", forced" : "")};
+  text::Run(call, std::move(change),
             [ms = reset->correction_ms](GroupId, ValueWriter& out) { out.Integer(ms); });
 }
 
@@ -60,6 +64,10 @@ void RunClusterCut(Session& call, Words words) {
     if (!member) return;
     members.push_back(*member);
   }
+  NodeSet cut;
+  for (const NodeId member : members) Insert(cut, member);
+  api::AuditDone(call, {.operation = "partition",
+                        .detail = cut.empty() ? "ended" : "from " + NodeIdsText(cut)});
   call.node().partition = std::move(members);
   call.Ok();
 }
@@ -70,9 +78,19 @@ void RunClusterTransfer(Session& call, Words words) {
   if (!group) return;
   const std::optional<NodeId> target = words.size() == 3 ? FindMember(call, words[2]) : NodeId();
   if (!target) return;
-  if (const auto error = api::TransferLeader(call.node(), *group, *target))
+  api::AuditEntry audit(call.node(), call.caller(),
+                        api::TransferAction(NameOfSpace(call.node(), *group), *target));
+  if (const auto error = api::TransferLeader(call.node(), *group, *target)) {
+    audit.Fail(*error);
     return call.Fail(*error);
+  }
+  audit.Succeed();
   call.Ok();
+}
+
+void RunClusterLosses(Session& call, Words words) {
+  if (const std::optional<NodeId> member = FindMember(call, words[1]))
+    text::WriteLosses(api::LossesOfLostMember(call.node(), *member), call.reply());
 }
 
 }  // namespace quorate

@@ -141,10 +141,14 @@ void RunExec(Session& call, Words /*words*/) {
         StepsOf(multi, call.node()), CommandProcedure::Form::kArrayOfReplies, call.state().version,
         multi.bytes, CallerOf(call)));
   }
+  const bool flushes = api::FindRangeDelete(*multi.draft.txn) != nullptr;
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {
              FormatExec(commands, result, out);
            });
+  if (flushes)
+    call.AuditLastRequest(
+        api::FlushAction(NameOfSpace(call.node(), call.connection().scope().group)));
 }
 
 void DiscardTransaction(Session& call, const Formatter& format) {

@@ -40,6 +40,7 @@ void RunTime(Session& call, Words words);
 // ---- management_commands.cc
 void RunClusterResetClock(Session& call, Words words);
 void RunClusterCut(Session& call, Words words);
+void RunClusterLosses(Session& call, Words words);
 void RunClusterTransfer(Session& call, Words words);
 void RunClusterAdd(Session& call, Words words);
 void RunClusterRemove(Session& call, Words words);

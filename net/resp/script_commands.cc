@@ -185,6 +185,7 @@ void RunScriptFlush(Session& call, Words options) {
           WhyForbidden(call.node(), call.state().user.get(), Access::kAdmin, kWholeCluster))
     return call.Fail(*why);
   call.sessions().caches.scripts.Clear();
+  api::AuditDone(call, {"script.flush"});
   call.Ok();
 }
 

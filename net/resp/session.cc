@@ -335,12 +335,22 @@ void Session::Compute(std::shared_ptr<CommandProcedure> procedure) {
   pending_.back().procedure = std::move(procedure);
 }
 
+void Session::AuditLastRequest(api::AuditedAction action) {
+  pending_.back().audit = std::make_shared<api::AuditEntry>(node(), caller(), std::move(action));
+}
+
 void Session::SubmitStep(service::Request&& request, Formatter next) {
   Submit(std::move(request), std::move(next));
   pending_.back().is_step = true;
 }
 
 void Session::Format(const Pending& pending, const service::Result& result) {
+  if (pending.audit) {
+    pending.audit->Finish(result);
+  } else if (pending.procedure && pending.procedure->has_flushed()) {
+    api::AuditEntry(node(), caller(), api::FlushAction(NameOfSpace(node(), result.group)))
+        .Finish(result);
+  }
   RespWriter out(out_, pending.version);
   if (pending.format) return pending.format(result, out);
   if (const auto error = ResultError(node(), result))

@@ -21,6 +21,7 @@
 
 #include <map>
 #include <set>
+#include "net/api/audit.h"
 #include "net/api/call.h"
 #include "net/resp/byte_queue.h"
 #include "net/resp/computation.h"
@@ -145,6 +146,7 @@ class Session final : public Call {
   std::size_t unsent_bytes() const { return out_.size() + unsent_; }
 
   // ---- for commands
+  Caller caller() const override { return {"resp", state_.opened_by, address_}; }
   ValueWriter& reply() override;
   void Submit(service::Request&& request, Formatter format) override;
   bool AwaitCatalogue() override;
@@ -154,6 +156,8 @@ class Session final : public Call {
   // A transaction of one command.
   void Execute(OwnedTxn txn, OpsFormatter format);
   void Compute(std::shared_ptr<CommandProcedure> procedure);
+  // Logs the request that was submitted last, with its outcome.
+  void AuditLastRequest(api::AuditedAction action);
   // A request of a command that needs several: `next` either replies or submits the next one. Later commands wait.
   void SubmitStep(service::Request&& request, Formatter next);
   // The memory that this command holds until its next step.
@@ -210,6 +214,7 @@ class Session final : public Call {
     bool is_step = false;
     bool awaits_catalogue = false;
     std::size_t step_bytes = 0;
+    std::shared_ptr<api::AuditEntry> audit = {};
   };
 
   bool is_full() const;

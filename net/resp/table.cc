@@ -78,6 +78,10 @@ constexpr CommandInfo kCommands[] = {
      "Returns this node's readiness, alarms and peer connections, and for each namespace whether "
      "it has a quorum and this replica has caught up. `quorate health` sends it to every member.",
      RunShared<text::DescribeHealth>},
+    {"cluster.losses", 2, kAdmin, kNoKeys, "node",
+     "Lists the late writes that removing the member with LOST would give up, and how to save "
+     "them.",
+     RunClusterLosses},
     {"cluster.members", 1, kRead, kNoKeys, "",
      "Lists the members, including those joining or leaving, and the namespaces that have not "
      "completed a membership change.",
@@ -101,8 +105,8 @@ constexpr CommandInfo kCommands[] = {
      "store. `quorate scrub` waits for the result.",
      RunShared<text::Scrub>},
     {"cluster.status", 1, kRead, kNoKeys, "",
-     "Returns the members and the leader, term, commit index, applied index and replica state of "
-     "each namespace, as seen by this node.",
+     "Returns the members and the leader, term, commit index, applied index, replica state and "
+     "availability of each namespace, as seen by this node.",
      RunShared<text::DescribeCluster>},
     {"cluster.transfer", -2, kAdmin, kNoKeys, "namespace [node]",
      "Starts a leadership transfer to the given node. Without a node, a follower requests "
@@ -244,11 +248,18 @@ constexpr CommandInfo kCommands[] = {
      "Empties the late list and returns the number of its records. Fails if the list has grown "
      "since NS.LATE returned this late_listed. CHECK changes nothing.",
      RunShared<text::ClearLateWrites>},
+    {"ns.late.guards", -2, kRead, kNoKeys, "name [from]",
+     "Returns a page of NS.LATE, and for each record the version of its key that is no newer than "
+     "the write that it lost to, or null. Used by `quorate ns conflicts --apply`.",
+     RunShared<text::ListLateGuards>},
     {"ns.list", -1, kRead, kNoKeys, "[LOADED]",
      "Lists the namespaces with their IDs and modes. While a restarted node replays its logs, the "
      "list may be incomplete or show earlier modes; with LOADED, the reply is then a LOADING "
      "error.",
      RunShared<text::ListNamespaces>},
+    {"ns.losses", 2, kAdmin, kNoKeys, "name",
+     "Lists the late writes that NS.DROP would give up, and how to save them.",
+     RunShared<text::ListLossesOfDrop>},
     {"ns.mode", -3, kAdmin, kNoKeys,
      "name strong|eventual [CHECK] [EPOCH n] [WITHOUT node,…] [FORCE]",
      "Switches the mode of a namespace while it is in use. CHECK only reports what would block the "

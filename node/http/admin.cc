@@ -377,7 +377,9 @@ class AdminCalls {
             WhyForbidden(self.node_, request.user.get(), route->access, route->name_space)) {
       request.call.Fail(*why);
     } else {
-      request.call.Run([run = route->run, connection](Call& call) {
+      const Caller caller{"http", request.user ? request.user->name : "",
+                          AdminClientAddress(FdOf(connection))};
+      request.call.Run(caller, [run = route->run, connection](Call& call) {
         run(call, [connection](const char* name) { return Argument(connection, name); });
       });
     }

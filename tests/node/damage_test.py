@@ -3,10 +3,14 @@
 
 usage: damage_test.py QUORATE_NODE
 """
+import contextlib
+import os
 import pathlib
+import socket
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
 from local_cluster import Cluster
 
@@ -32,6 +36,16 @@ class DamageTest(unittest.TestCase):
         self.assertEqual(code, 65, message)
         self.assertIn(f'node1/map/{self.file.name}', message)
 
+    def assert_feeds_the_watchdog_while_it_restarts(self, systemd):
+        """A restart pauses for a second. The node that has stopped sends nothing more."""
+        systemd.settimeout(0)
+        with contextlib.suppress(BlockingIOError):
+            while systemd.recv(100):
+                pass
+        systemd.settimeout(30)
+        self.assertEqual([systemd.recv(100) for _ in range(2)], [b'WATCHDOG=1'] * 2)
+        systemd.close()  # a full queue would block the node
+
     def test_check(self):
         done = self.cluster.run(NODE, 'check', 'node1')
         self.names_the_file(done.returncode, done.stderr)
@@ -44,9 +58,13 @@ class DamageTest(unittest.TestCase):
 
     def test_a_scan_stops_the_node(self):
         self.cluster.settings['damage_confirm_ms'] = 1000
-        self.cluster.start(NODE, 1)
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        systemd.bind(str(self.cluster.directory / 'notify'))
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=systemd.getsockname(), WATCHDOG_USEC='400000'):
+            self.cluster.start(NODE, 1)
         with self.cluster.client(1) as client, self.assertRaises(ConnectionError):
             client.rows()
+        self.assert_feeds_the_watchdog_while_it_restarts(systemd)
         code = self.cluster.processes[1].wait(60)
         self.names_the_file(code, self.cluster.events(1)[-1]['why'])
         self.assertTrue(self.cluster.events(1, 'node.restarts'))

@@ -149,6 +149,8 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
                          'Review the listed ones with `quorate ns conflicts NAME --late`.'),
         'late.unreadable': ('Log entries with late writes were damaged on the node that held them. Their writes are lost.',
                             'Check the disk of the node that has returned.'),
+        'late.given_up': ('`operation` has dropped the namespace or removed a lost member. `what` names the late writes that this '
+                          'gives up. Only the node that got the request logs it.', 'If you need them, follow `how_to_save` at once.'),
         'late.cleared': ('An operator has cleared the late list.', ''),
         'snapshot.started': ('A snapshot transfer has begun. Both sides log it; `direction` is `send` or `receive`.', ''),
         'snapshot.completed': ('The transfer has finished. `bytes` includes retransmissions.', ''),
@@ -157,6 +159,9 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'If it repeats, the member cannot catch up: check its disk and its network.'),
     },
     'Clients': {
+        'audit.operation': (
+            'A client of this node has run [one of these operations](#audited-operations). `protocol` is `resp`, `http`, `grpc` or '
+            '`etcd`. `outcome` is `done`, `refused` or `unknown`. `user` is empty without a users file.', ''),
         'auth.failed': (
             'A login had a wrong password or an unknown user. `user` is empty for an unknown name, which could be a password. '
             'It is logged at most once a second; `failures_total` counts all failures since the start.',
@@ -227,6 +232,20 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
 }
 
 APPENDIX = '''
+## Audited operations
+
+The values of `operation` in `audit.operation`. `namespace` is `*` if the operation concerns none. `detail` has its arguments.
+
+| Operation | Logged for |
+|---|---|
+| `ns.create`, `ns.drop`, `ns.mode`, `ns.quota`, `ns.history`, `ns.fallback`, `ns.late.clear` | The command of that name, unless it only reads or checks |
+| `ns.transfer` | The start of a leadership transfer |
+| `flush` | `FLUSHDB`, also in a transaction or a script; each namespace of `FLUSHALL` |
+| `delete_range`, `compact` | A range delete or a compaction of a history, through gRPC or the etcd API |
+| `members.add`, `members.remove`, `members.replace` | A change of the members |
+| `backup`, `restore.begin`, `restore.end` | Each namespace of a backup or an etcd snapshot; a restore or an import |
+| `clock.reset`, `scrub`, `partition` | `CLUSTER.RESETCLOCK`, `CLUSTER.SCRUB START`, `CLUSTER.CUT` |
+| `client.kill`, `script.flush` | `CLIENT KILL`, `SCRIPT FLUSH` |
 ## Rejected frames
 
 The values of `why` in `peer.frame_rejected`:
