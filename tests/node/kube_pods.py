@@ -1,10 +1,12 @@
 """Runs the containers of tools/package/kubernetes.yaml, each in a network and mount namespace. A pod is named by its ordinal."""
+import contextlib
 import http.client
 import json
 import os
 import pathlib
 import re
 import shlex
+import signal
 import subprocess
 import sys
 
@@ -67,6 +69,18 @@ def service_variables():
     return variables
 
 
+class Container(subprocess.Popen):
+    """As with a real container, SIGTERM goes to its first process, and a kill ends all of them."""
+
+    def __init__(self, command, **options):
+        super().__init__(command, start_new_session=True, **options)
+
+    def kill(self):
+        if self.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.pid, signal.SIGKILL)
+
+
 class Hosts:
     """Keeps the volumes and the Secret's files in `top`."""
 
@@ -76,13 +90,17 @@ class Hosts:
         hashed = subprocess.run([node, 'password'], input='secret\n', text=True, capture_output=True, check=True).stdout.strip()
         (top / 'secrets/users.json').write_text(json.dumps({'admin': {'password': hashed, 'may': {'*': 'admin'}}}))
         (top / 'secrets/peer.secret').write_text(os.urandom(32).hex())
+        (top / 'secrets/admin.password').write_text('secret\n')
 
     def environment(self, pod, container, config_maps):
         image = dict(pair.split('=', 1) for pair in re.search(r'^ENV (.*)', (PACKAGE / 'Containerfile').read_text(), re.M)[1].split())
-        variables = {'PATH': f'{self.node.parent}:{os.environ["PATH"]}', **image, **service_variables()}
-        for source in container['envFrom']:
+        variables = {'PATH': f'{self.node.parent}:{self.cli.parent}:{os.environ["PATH"]}', **image, **service_variables()}
+        for source in container.get('envFrom', []):
             variables.update(config_maps[source['configMapRef']['name']])
         for variable in container['env']:
+            if 'value' in variable:
+                variables[variable['name']] = variable['value']
+                continue
             key = variable['valueFrom'].get('configMapKeyRef')
             if key is None:
                 assert variable['valueFrom']['fieldRef']['fieldPath'] == 'metadata.name', variable
@@ -92,15 +110,16 @@ class Hosts:
         return variables
 
     def start(self, pod, container, config_maps, log=None):
-        volumes = {'data': self.top / f'data{pod}', 'secrets': self.top / 'secrets'}
-        volumes['data'].mkdir(exist_ok=True)
+        volumes = {'data': self.top / f'data{pod}', 'secrets': self.top / 'secrets', 'backups': self.top / 'backups'}
+        for volume in volumes.values():
+            volume.mkdir(exist_ok=True)
         script = 'mount -t tmpfs none /var/lib; '
         for mount in container['volumeMounts']:
             script += f'mkdir -p {mount["mountPath"]}; mount --bind {volumes[mount["name"]]} {mount["mountPath"]}; '
         script += f'exec {shlex.join(container["command"])}'
         # `ip netns exec` also makes a mount namespace.
-        return subprocess.Popen(['ip', 'netns', 'exec', f'pod{pod}', 'sh', '-ec', script],
-                                env=self.environment(pod, container, config_maps), stdout=log, stderr=log)
+        return Container(['ip', 'netns', 'exec', f'pod{pod}', 'sh', '-ec', script],
+                         env=self.environment(pod, container, config_maps), stdout=log, stderr=log)
 
     def quorate(self, pod, container, config_maps, *words):
         """As `kubectl exec` runs it."""

@@ -4,8 +4,11 @@ manifest's command, environment, volumes and probes. Follows docs/operate/kubern
 
 usage: kubernetes_test.py QUORATE QUORATE_NODE
 """
+import os
 import pathlib
 import shutil
+import signal
+import socket
 import sys
 import tempfile
 import unittest
@@ -19,6 +22,7 @@ QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.
 SET = OBJECTS['StatefulSet', 'quorate']['spec']
 CONTAINER, = SET['template']['spec']['containers']
 PORTS = {port['name']: port['containerPort'] for port in CONTAINER['ports']}
+JOB = OBJECTS['CronJob', 'quorate-backup']['spec']['jobTemplate']['spec']['template']
 PODS = range(SET['replicas'])
 
 
@@ -45,6 +49,34 @@ class KubernetesTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout.strip()
 
+    def check_the_backup_job(self):
+        old = [f'2020010{day}T000000Z.backup' for day in range(1, 9)]
+        for name in old:
+            (self.top / 'backups' / name).touch()
+        self.assertEqual(self.hosts.start(1, JOB['spec']['containers'][0], self.config_maps).wait(120), 0)
+        *kept, new = sorted(os.listdir(self.top / 'backups'))
+        self.assertEqual(kept, old[-6:])
+        self.assertIn('1 key', self.quorate(1, 'backup', '--verify', self.top / 'backups' / new))
+
+    def test_the_container_restarts_its_node_after_a_disk_error_and_forwards_signals(self):
+        top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (top / 'quorate-node').write_text('''#!/bin/sh
+            [ -e failed ] || { touch failed; exit 74; }
+            trap 'touch reloaded' HUP
+            trap 'exit 0' TERM
+            touch running
+            while :; do sleep 0.05; done''')
+        (top / 'quorate-node').chmod(0o755)
+        environment = {'PATH': f'{top}:{os.environ["PATH"]}', 'POD_NAME': 'quorate-0', **OBJECTS['ConfigMap', 'quorate']['data']}
+        container = kube_pods.Container(CONTAINER['command'], cwd=top, env=environment)
+        self.addCleanup(container.kill)
+        wait_until((top / 'running').exists, 'the node runs again')
+        container.send_signal(signal.SIGHUP)
+        wait_until((top / 'reloaded').exists, 'the node has received SIGHUP')
+        self.assertIsNone(container.poll())
+        container.terminate()
+        self.assertEqual(container.wait(30), 0)
+
     def test_founding_a_rolling_update_and_a_lost_volume(self):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.pods = {}
@@ -65,6 +97,12 @@ class KubernetesTest(unittest.TestCase):
             self.stop(pod)
             self.start(pod)
             self.wait_until_ready(pod)
+
+        socket.create_connection((kube_pods.address(0), PORTS['grpc']), timeout=10).close()
+        self.stop(0)
+        self.check_the_backup_job()
+        self.start(0)
+        self.wait_until_ready(0)
 
         self.stop(2)
         shutil.rmtree(self.top / 'data2')
@@ -88,6 +126,9 @@ class KubernetesTest(unittest.TestCase):
         self.assertGreater(SET['replicas'] - budget['maxUnavailable'], SET['replicas'] / 2)
         self.assertEqual((headless['clusterIP'], headless['publishNotReadyAddresses']), ('None', True))
         self.assertEqual((SET['podManagementPolicy'], SET['updateStrategy']), ('Parallel', {'type': 'OnDelete'}))
+        spread, = SET['template']['spec']['topologySpreadConstraints']
+        self.assertEqual((spread['topologyKey'], spread['labelSelector']['matchLabels']), ('topology.kubernetes.io/zone', labels))
+        self.assertFalse(labels.items() <= JOB['metadata']['labels'].items())
         eventual = OBJECTS['Service', 'quorate-eventual']['spec']
         self.assertTrue(eventual['publishNotReadyAddresses'])
         for service in (headless, eventual, OBJECTS['Service', 'quorate-client']['spec']):

@@ -13,6 +13,9 @@ data:
   # For clients of Redis Sentinel (docs/use/failover.md). Release 0.2.0 does not start with this setting.
   # QUORATE_SENTINEL_LISTEN: 0.0.0.0:26379
   QUORATE_ADMIN_LISTEN: 0.0.0.0:7201
+  QUORATE_GRPC_LISTEN: 0.0.0.0:7301
+  # For etcd's clients, on the gRPC port (docs/use/etcd.md).
+  # QUORATE_ETCD_NAMESPACE: etcd
   QUORATE_PEER_SECRET_FILE: /run/quorate/peer.secret
   QUORATE_USERS_FILE: /run/quorate/users.json
 ---
@@ -40,6 +43,7 @@ spec:
   selector: {app.kubernetes.io/name: quorate}
   ports:
     - {name: client, port: 7001}
+    - {name: grpc, port: 7301}
 ---
 # For clients that use only eventual namespaces: all pods, because none is ready without a quorum. A pod has one readiness
 # probe, so this Service cannot go by /readyz/eventual; a load balancer in front of it can.
@@ -53,6 +57,7 @@ spec:
   selector: {app.kubernetes.io/name: quorate}
   ports:
     - {name: client, port: 7001}
+    - {name: grpc, port: 7301}
 ---
 # Limits drains and kubernetes-update.sh together to one unavailable pod.
 apiVersion: policy/v1
@@ -98,6 +103,13 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: quorate}
+      # A preference, because DoNotSchedule would place no pod on hosts without this label. Use that if all hosts have it.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorate
           image: quorate:local  # built from tools/package/Containerfile; replace with your registry and tag
@@ -111,7 +123,18 @@ spec:
               if [ ! -d "$QUORATE_DATA/log" ]; then
                 case "${BOOTSTRAP-}" in init | join) quorate-node "$BOOTSTRAP" ;; esac
               fi
-              exec quorate-node run
+              # The kubelet delays repeated restarts by up to five minutes. After a fault that may pass (69, 74), restart here.
+              node= stops=
+              trap 'stops=1; kill -TERM $node 2>/dev/null || true' TERM INT
+              trap 'kill -HUP $node 2>/dev/null || true' HUP
+              until [ "$stops" ]; do
+                quorate-node run &
+                node=$!
+                # A signal ends a wait early.
+                while code=0; wait $node || code=$?; [ $code -gt 128 ] && kill -0 $node 2>/dev/null; do :; done
+                case $code in 69 | 74) sleep 1 ;; *) break ;; esac
+              done
+              exit $code
           envFrom:
             - configMapRef: {name: quorate}
           env:
@@ -125,6 +148,7 @@ spec:
             - {name: client, containerPort: 7001}
             - {name: peer, containerPort: 7100}
             - {name: admin, containerPort: 7201}
+            - {name: grpc, containerPort: 7301}
           # Reading a large log can take minutes.
           startupProbe:
             httpGet: {path: /livez, port: admin}
@@ -160,3 +184,69 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: quorate-backups
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: {storage: 100Gi}
+---
+# A daily backup. Its pods have another name label than the members, so that no Service or budget selects them.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: quorate-backup
+spec:
+  schedule: "17 3 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      # A job that cannot start would otherwise block all later ones.
+      activeDeadlineSeconds: 21600
+      template:
+        metadata:
+          labels: {app.kubernetes.io/name: quorate-backup}
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 10001
+            runAsGroup: 10001
+            fsGroup: 10001
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: backup
+              image: quorate:local  # as above
+              command:
+                - /bin/sh
+                - -ec
+                - |
+                  cd /var/lib/quorate-backups
+                  file=`date -u +%Y%m%dT%H%M%SZ`.backup
+                  quorate backup "$file" --user admin --password-file /run/quorate/admin.password
+                  quorate backup --verify "$file"
+                  ls -r -- *.backup | tail -n +"$KEEP" | tail -n +2 | xargs -r rm --
+              env:
+                - {name: KEEP, value: "7"}
+                - {name: QUORATE_AT, value: "quorate-0.quorate:7001,quorate-1.quorate:7001,quorate-2.quorate:7001"}
+              resources:
+                requests: {cpu: 100m, memory: 128Mi}
+                limits: {memory: 512Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: backups, mountPath: /var/lib/quorate-backups}
+                - {name: secrets, mountPath: /run/quorate, readOnly: true}
+          volumes:
+            - name: backups
+              persistentVolumeClaim: {claimName: quorate-backups}
+            - name: secrets
+              secret: {secretName: quorate-backup, defaultMode: 288}  # 0440
