@@ -157,7 +157,7 @@ class VerdictTest(unittest.TestCase):
         self.assertEqual(health_text(NODES)[0], 0)
         self.assertIn('node 2 has the alarm disk_low; in default', health_text(NODES, '--safe-to-stop', '3')[1][-1])
         self.nodes[2].report['alarms'] = ['no_leader']
-        self.assertEqual(health_text(NODES), (1, ['degraded: every namespace has a quorum',
+        self.assertEqual(health_text(NODES), (1, ['stalled: node 2 has the alarm no_leader',
                                                   '  node 2 has the alarm no_leader: see alarms.md']))
 
     def test_a_namespace_with_a_quorum_can_serve_nothing(self):

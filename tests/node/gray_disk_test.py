@@ -53,6 +53,7 @@ class GrayDiskTest(unittest.TestCase):
         code, report = health(QUORATE, self.cluster)
         self.assertEqual(code, 1)
         self.assertIn('node 1 has the alarm state_store_stalled', report['stalls'])
+        self.assertNotIn(report['verdict'], ('healthy', 'degraded'))
         self.hang.unlink()
         wait_until(lambda: health(QUORATE, self.cluster)[0] == 0, 'the alarm clears')
         with self.cluster.client(1) as client:

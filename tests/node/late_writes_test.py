@@ -165,7 +165,7 @@ class LateWritesTest(unittest.TestCase):
         self.wait_for_alarms(1, 'late_writes_owed')
         self.cli('members remove 3')
         self.cli('members', 'it waits for node 3')
-        self.cli('members remove 3 --lost --watch')
+        self.cli('members remove 3 --lost --watch', 'gives up the late writes that node 3 still owes in namespace carts')
         self.wait_for_alarms(1)
         self.cli('ns mode carts eventual')
 

@@ -68,7 +68,13 @@ class FirstStepsTest(unittest.TestCase):
 
 class RunbookTest(unittest.TestCase):
     def test_a_lost_zone(self):
-        check_page(ROOT / 'docs/operate/lost-zone.md')
+        path = ROOT / 'docs/operate/lost-zone.md'
+        steps = [section for section in path.read_text(encoding='utf-8').split('\n## ') if section[0].isdigit()]
+        self.assertEqual(len(steps), 5)
+        for step in steps:
+            writes = [one.command for one in steps_of(step) if one.command.startswith('quorate put') and one.shown == ['OK']]
+            self.assertEqual({'--ns carts' in write for write in writes}, {False, True}, f'both namespaces must be written in:\n{step}')
+        check_page(path)
 
 
 class GuidesTest(unittest.TestCase):

@@ -216,9 +216,10 @@ class RestoreTest(unittest.TestCase):
         self.back_up_many_keys()
         target = self.cluster()
         self.pause_a_restore(target).kill()
-        commands = re.search(r"printf '(.*)\\n'", BACKUPS_PAGE.read_text(encoding='utf-8'))[1].split(r'\n')
+        _, *arguments = re.search(r'`(quorate restore --abandon[^`]*)`', BACKUPS_PAGE.read_text(encoding='utf-8'))[1].split()
+        for code in 0, 1:  # the second time there is nothing to give up
+            self.assertEqual(subprocess.run([QUORATE, *arguments, '--at', target.place(1)], check=False).returncode, code)
         with target.client(1) as client:
-            self.assertEqual([client(*command.split()) for command in commands][1:], ['OK', 'OK'])
             self.assertEqual([client('NS.DROP', 'etcd'), client('NS.DROP', 'carts'), client('DBSIZE')], [1, 2, 0])
         self.assertEqual(health(QUORATE, target)[0], 0)
 

@@ -19,7 +19,8 @@ RUNBOOKS = {
     },
     'backups.md': {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
-        'An interrupted restore': 'restore_test.py:a_killed_restore',
+        'Getting deleted keys back': 'operator_test.py:a_deleted_key',
+        'An interrupted restore': 'restore_test.py:a_killed_restore restore_test.py:giving_up',
         'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
         'An old copy in a running cluster': 'old_disk_test.py',
     },
@@ -47,7 +48,8 @@ RUNBOOKS = {
         'Containers': 'package_test.sh',
     },
     'kubernetes.md': {
-        **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
+        **dict.fromkeys(['Founding a cluster', 'Backups', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
+        'Restarts': 'kubernetes_test.py:the_container_restarts',
         'Updates': 'kube_update_test.py',
     },
     'long-outages.md': {
@@ -57,6 +59,7 @@ RUNBOOKS = {
     'lost-zone.md': {
         **dict.fromkeys(['A lost zone', '1. Prepare', '2. Switch to strong without the zone', '3. Write without a quorum',
                          '4. Bring the zones back', '5. Review the late list'], 'manual_test.py:a_lost_zone'),
+        'Putting listed writes back': 'late_list_test.py',
         'If the zone does not return': 'late_writes_test.py:a_lost_member late_writes_test.py:a_lost_majority',
     },
     'members.md': {
@@ -70,6 +73,7 @@ RUNBOOKS = {
     'monitoring.md': {
         'Monitoring': 'health_test.py promtool_test.py status_page_test.py',
         'Health check': 'health_test.py',
+        'Audit log': 'operator_test.py:every_protocol',
     },
     'repair.md': {
         'Corruption': 'scrub_test.py:the_background_scrub scrub_test.py:a_store_that_cannot_be_opened',

@@ -261,10 +261,10 @@ class StorageTest(Runbook):
         self.assertIn('mismatch', self.shell('quorate status'))
 
         # Node 2 has the data to keep.
-        transfer = documented('repair.md', 'redis-cli -p 7001 CLUSTER.TRANSFER')
+        transfer = documented('repair.md', 'quorate ns transfer')
         for old, new in ((3, 4), (1, 5)):
             def leads():
-                self.shell(transfer, {'NAMESPACE': 'default', 'NODE': 2})
+                self.shell(transfer + ' || true', {'NAMESPACE': 'default', 'NODE': 2})
                 return metrics(self.cluster, 2)['namespace_is_leader{namespace="default"}'] == 1
 
             wait_until(leads, 'node 2 leads')
@@ -465,8 +465,8 @@ class ClocksTest(Runbook):
         self.assertFalse(is_ready(self.cluster, 1))
         self.assertEqual(get(self.cluster, 1, '/readyz/eventual').status, 503)
         self.assertEqual(health(QUORATE, self.cluster)[0], 1)
-        reset = documented('clocks.md', 'redis-cli -p 7001 CLUSTER.RESETCLOCK')
-        wait_until(lambda: 'add FORCE' in self.shell(reset), 'the reset is refused')
+        reset = documented('clocks.md', 'quorate clock reset')
+        wait_until(lambda: 'add --force' in self.shell(reset, code=1), 'the reset is refused')
         wait_until(lambda: 'future timestamps of node 1' in self.shell('quorate ns mode carts strong --check || true'), 'the check warns')
         for mode in ('strong', 'eventual'):
             self.shell(documented('clocks.md', f'quorate ns mode carts {mode}'))
@@ -481,8 +481,8 @@ class ClocksTest(Runbook):
 
     def test_a_node_that_refuses_eventual_writes_is_forced(self):
         self.write_a_day_ahead()
-        with self.cluster.client(1) as client:
-            client.retry(*documented('clocks.md', 'CLUSTER.RESETCLOCK FORCE').split())
+        reset = documented('clocks.md', 'quorate clock reset --force') + ' || true'
+        wait_until(lambda: 'the clock is reset' in self.shell(reset, {'HOST:PORT': self.cluster.place(1)}), 'the reset succeeds')
         self.assert_serve(1, 2, 3)
         with self.cluster.client(2, 'carts') as client:
             wait_until(lambda: client('GET', 'from the future') == b'1', 'node 2 accepts the write')

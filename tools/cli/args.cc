@@ -27,6 +27,14 @@ std::string Args::Value(const std::string& flag, const std::string& otherwise) {
   return value;
 }
 
+std::optional<std::string> Args::ValueIfGiven(const std::string& flag) {
+  const std::string absent(1, '\0');  // no argument can contain it
+  std::string value = Value(flag, absent);
+  if (value.empty()) throw Usage(flag + ": the value is empty");
+  if (value == absent) return std::nullopt;
+  return value;
+}
+
 std::int64_t Args::Number(const std::string& flag, std::int64_t otherwise) {
   return ToNumber(Value(flag, std::to_string(otherwise)), flag);
 }
@@ -43,6 +51,11 @@ std::string Args::Word(const std::string& what) {
                 "\" is not a known option; to pass it as an argument, put it after --");
   }
   return Text(what);
+}
+
+std::string Args::WordAfterSubcommand(const std::string& what) {
+  Word("a subcommand");
+  return Word(what);
 }
 
 std::string Args::WordOr(const std::string& otherwise) {

@@ -5,6 +5,7 @@
 // Errors: Usage is thrown.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,13 +20,18 @@ class Args {
 
   // Takes the flag and its value away; `otherwise` if it is not there.
   std::string Value(const std::string& flag, const std::string& otherwise);
+  // Throws if the value is empty, as from an unset shell variable.
+  std::optional<std::string> ValueIfGiven(const std::string& flag);
   std::int64_t Number(const std::string& flag, std::int64_t otherwise);
   bool Has(const std::string& flag);
   // The next word that is no flag.
   std::string Word(const std::string& what);
+  // The word after that one.
+  std::string WordAfterSubcommand(const std::string& what);
   std::string WordOr(const std::string& otherwise);
   // The next word, which may look like a flag.
   std::string Text(const std::string& what);
+  bool IsAtEnd() const { return parser_.rest().empty(); }
   // Nothing is left over.
   void End() const;
 

@@ -97,8 +97,13 @@ Connection Reached(absl::StatusOr<Connection> connection, const Asking& asking) 
 
 RespReply Ask(Connection& connection, const std::vector<std::string>& command) {
   RespReply reply = Need(connection.Ask({command.begin(), command.end()}));
-  if (reply.is_error()) throw Failure(kRefused, reply.text);
+  if (reply.is_error()) throw RefusalBy(connection, reply);
   return reply;
+}
+
+Failure RefusalBy(const Connection& connection, const RespReply& error) {
+  if (error.text.find("this node") == std::string::npos) return {kRefused, error.text};
+  return {kRefused, error.text + " (the node at " + Render(connection.at()) + ")"};
 }
 
 }  // namespace quorate::cli

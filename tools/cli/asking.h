@@ -25,5 +25,7 @@ Connection Reach(const Asking& asking);
 Connection Reached(absl::StatusOr<Connection> connection, const Asking& asking);
 // The reply, which is no error.
 RespReply Ask(Connection& connection, const std::vector<std::string>& command);
+// For an error reply. It names the node if the error speaks of "this node".
+Failure RefusalBy(const Connection& connection, const RespReply& error);
 
 }  // namespace quorate::cli

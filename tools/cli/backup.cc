@@ -5,8 +5,13 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "tools/cli/health_verdict.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/processes.h"
 #include "tools/cli/show.h"
 #include "tools/cli/verbs.h"
 
@@ -14,6 +19,24 @@ namespace quorate::cli {
 namespace {
 
 enum class BackupScope : std::uint8_t { kAll, kEventual, kOne };
+
+constexpr std::chrono::seconds kRetryTimeOfOneNode(3);  // if there are others; an election fits
+constexpr int kPauseBetweenRoundsMs = 500;
+constexpr const char* kReadFailed = "cannot read namespace ";
+
+class InFallback : public Failure {
+ public:
+  using Failure::Failure;
+};
+
+RespReply ReadBackupPage(RetryingClient& client, const std::string& name) {
+  try {
+    return client.AskOnce({"BACKUP.READ"});
+  } catch (const Failure& failure) {
+    if (failure.code() == kInterrupted) throw;
+    throw Failure(failure.code(), absl::StrCat(kReadFailed, name, ": ", failure.what()));
+  }
+}
 
 void WarnOfLateWrites(const std::string& name, const RespReply& info) {
   const RespReply* const late = info.Find("late_writes");
@@ -27,7 +50,7 @@ void WarnOfLateWrites(const std::string& name, const RespReply& info) {
   if (info.Find("fallback") != nullptr)
     warn("its fallback setting, and any writes that a node in fallback holds");
   if (const std::uint64_t records = NumberOf(*late, "list_records"); records > 0)
-    warn(Counted(records, "listed write") + "; save the list with ns conflicts --late --json");
+    warn(Counted(records, "listed write") + "; save the list with ns conflicts --save FILE");
 }
 
 // false: the namespace does not exist.
@@ -61,7 +84,7 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScop
   file.AddNamespace(space);
   BackupProgress progress("backing up");
   for (;;) {
-    const RespReply page = client.AskOnce({"BACKUP.READ"});
+    const RespReply page = ReadBackupPage(client, name);
     if (page.kind == RespReply::Kind::kNull) break;
     file.AddPage(page.text);
     progress.Update(file.summary().namespaces.back(), NumberOf(view, "keys"));
@@ -89,22 +112,89 @@ std::vector<std::string> ListEventualNamespaces(RetryingClient& client) {
   return names;
 }
 
-BackupSummary BackUp(const Asking& asking, BackupScope scope, const std::string& path) {
-  HearInterrupts();
-  BackupWriter file(path);
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  file.Start(static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
-  RetryingClient client(asking);
+// Such a node has no quorum, and waiting for one would only delay the same error.
+void RefuseIfInFallback(RetryingClient& client, BackupScope scope, const std::string& only) {
+  const RespReply status = client.Try({"CLUSTER.STATUS"});
+  if (status.is_error() || scope == BackupScope::kEventual) return;
+  std::vector<std::string> in_fallback;
+  bool needs_quorum = scope == BackupScope::kAll;
+  for (const RespReply& group : FieldOf(status, "groups").parts) {
+    const RespReply* const field = group.Find("availability");
+    const std::string availability = field == nullptr ? "" : field->text;
+    const std::string& name = FieldOf(group, "name").text;
+    if (availability == "fallback") in_fallback.push_back(name);
+    needs_quorum |= name == only && (availability == "fallback" || availability == "no quorum");
+  }
+  if (in_fallback.empty() || !needs_quorum) return;
+  throw InFallback(
+      kNoAnswer,
+      absl::StrCat(
+          "node ", NumberOf(status, "node"), " is in fallback for ", Abridged(in_fallback),
+          ", and a backup needs a quorum; use a node of the majority. To save this node's "
+          "fallback writes, stop it and copy its data directory. --eventual needs no quorum"));
+}
+
+BackupSummary BackUp(RetryingClient& client, BackupScope scope, const std::string& only,
+                     BackupWriter& file) {
+  RefuseIfInFallback(client, scope, only);
   if (scope != BackupScope::kOne) {
     const std::vector<std::string> names =
         scope == BackupScope::kAll ? ListNamespaces(client) : ListEventualNamespaces(client);
     // One that is dropped in the meantime is left out.
     for (const std::string& name : names) BackUpNamespace(client, name, scope, file);
-  } else if (!BackUpNamespace(client, asking.space, scope, file)) {
-    throw Failure(kRefused, "namespace " + Printable(asking.space) + " does not exist");
+  } else if (!BackUpNamespace(client, only, scope, file)) {
+    throw Failure(kRefused, "namespace " + Printable(only) + " does not exist");
   }
   file.Commit();
   return file.summary();
+}
+
+// Whether another node could succeed.
+bool IsFailureOfNode(const Failure& failure) {
+  const auto has = [&failure](const char* text) { return absl::StrContains(failure.what(), text); };
+  return failure.code() == kNoAnswer || has(kReadFailed) || has("STOPPED ") || has("LEFT ");
+}
+
+// A view belongs to one node, so the backup starts over on the next one. The nodes are tried again until all have failed
+// for `kRetryTime`, unless none is worth waiting for.
+BackupSummary BackUpFromAnyNode(const Asking& asking, BackupScope scope, const std::string& path) {
+  using Clock = std::chrono::steady_clock;
+  HearInterrupts();
+  const bool is_only_node = asking.nodes.size() == 1;
+  std::optional<Clock::time_point> until;
+  for (;; Sleep(kPauseBetweenRoundsMs)) {
+    std::vector<std::string> reasons;
+    bool may_recover = false;
+    for (const Endpoint& node : asking.nodes) {
+      BackupWriter file(path);
+      const auto now = std::chrono::system_clock::now().time_since_epoch();
+      file.Start(static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
+      std::optional<RetryingClient> client;
+      try {
+        client.emplace(Asking{{node}, is_only_node ? asking.hint : "", asking.as, ""},
+                       is_only_node ? kRetryTime : kRetryTimeOfOneNode);
+        return BackUp(*client, scope, asking.space, file);
+      } catch (const InFallback& failure) {
+        reasons.emplace_back(failure.what());
+      } catch (const Failure& failure) {
+        if (is_only_node || !IsFailureOfNode(failure)) throw;
+        const std::string address = Render(node);
+        reasons.push_back(absl::StrContains(failure.what(), address)
+                              ? failure.what()
+                              : absl::StrCat(address, ": ", failure.what()));
+        may_recover |= client.has_value();
+        if (client)
+          std::fprintf(stderr, "warning: %s; trying another node\n",
+                       Printable(reasons.back()).c_str());
+      }
+      if (!until) until = Clock::now() + kRetryTime;
+    }
+    if (may_recover && Clock::now() < until) continue;
+    throw Failure(kNoAnswer, is_only_node
+                                 ? reasons.front()
+                                 : absl::StrCat("no node could make the backup", asking.hint,
+                                                "\n  ", absl::StrJoin(reasons, "\n  ")));
+  }
 }
 
 }  // namespace
@@ -133,7 +223,14 @@ std::vector<std::string> ListNamespaces(RetryingClient& client) {
   // NS.LIST is answered from the node's own catalogue. This command changes nothing, because `default` always exists, but
   // its reply waits until that catalogue is current. A cluster whose disks are full cannot log it, and is still backed up.
   // A user without a grant on `default` gets the list as it is.
-  const RespReply barrier = client.Try({"NS.CREATE", "default", "strong"});
+  RespReply barrier;
+  try {
+    barrier = client.Try({"NS.CREATE", "default", "strong"});
+  } catch (const Failure& failure) {
+    throw Failure(
+        failure.code(),
+        absl::StrReplaceAll(failure.what(), {{"NS.CREATE", "reading the list of namespaces"}}));
+  }
   const bool is_current = !barrier.is_error() || IsError(barrier, "ERR it is there already");
   if (!is_current && !IsError(barrier, "NOSPACE") && !IsError(barrier, "NOPERM"))
     throw Failure(kRefused, barrier.text);
@@ -201,7 +298,7 @@ int RunBackup(Args args, Form form) {
     BackupReader file(path);
     PrintBackup(path, VerifyBackup(file), "is intact", form);
   } else {
-    PrintBackup(path, BackUp(asking, scope, path), "is written", form);
+    PrintBackup(path, BackUpFromAnyNode(asking, scope, path), "is written", form);
   }
   return kDone;
 }

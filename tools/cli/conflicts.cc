@@ -1,6 +1,8 @@
 #include "tools/cli/conflicts.h"
 
 #include <cstdio>
+#include <functional>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -9,6 +11,9 @@
 #include "net/api/utc_text.h"
 #include "node/reply_json.h"
 #include "tools/cli/failure.h"
+#include "tools/cli/late_apply.h"
+#include "tools/cli/late_copy.h"
+#include "tools/cli/late_list.h"
 #include "tools/cli/retrying_client.h"
 
 namespace quorate::cli {
@@ -18,34 +23,46 @@ namespace {
 constexpr std::size_t kMaxListedConflicts = 100'000;
 constexpr std::size_t kShownValueBytes = 40;
 
-void AddWriteCells(const RespReply& write, std::vector<std::string>& cells) {
+using ConflictCells = std::vector<std::string>;
+
+void AddWriteCells(const RespReply& write, bool is_ttl_change, ConflictCells& cells) {
   if (write.kind == RespReply::Kind::kNull) return cells.resize(cells.size() + 2);
+  const std::string operation = is_ttl_change ? "TTL change" : FieldOf(write, "operation").text;
   const std::int64_t ms = FieldOf(write, "time_ms").integer;
   if (ms == 0) {
-    cells.insert(cells.end(), {"strong " + FieldOf(write, "operation").text, ""});
+    cells.insert(cells.end(), {"strong " + operation, ""});
     return;
   }
   std::string time = UtcText(ms / 1000);
   time.pop_back();
-  cells.push_back(
-      absl::StrCat(FieldOf(write, "operation").text, " on node ", NumberOf(write, "node")));
+  cells.push_back(absl::StrCat(operation, " on node ", NumberOf(write, "node")));
   cells.push_back(absl::StrCat(time, ".", absl::Dec(ms % 1000, absl::kZeroPad3), "Z"));
 }
 
+void AddRecordCells(const RespReply& record, std::size_t value_bytes, ConflictCells& cells) {
+  AddWriteCells(FieldOf(record, "loser"), IsTtlChange(record), cells);
+  AddWriteCells(FieldOf(record, "winner"), /*is_ttl_change=*/false, cells);
+  const RespReply* const late = record.Find("late");
+  cells.push_back(late == nullptr ? "" : late->text);
+  const RespReply& value = FieldOf(record, "value");
+  cells.push_back(value.kind == RespReply::Kind::kNull
+                      ? ""
+                      : BytesCell(value.text.substr(0, value_bytes)) +
+                            (value.text.size() > value_bytes ? "..." : ""));
+}
+
 std::string ConflictTable(const std::vector<RespReply>& records, std::size_t value_bytes) {
-  std::vector<std::vector<std::string>> rows = {
-      {"KEY", "LOST", "AT", "WINNER", "AT", "LATE", "LOST VALUE"}};
-  for (const RespReply& record : records) {
-    std::vector<std::string>& cells = rows.emplace_back(1, Printable(FieldOf(record, "key").text));
-    AddWriteCells(FieldOf(record, "loser"), cells);
-    AddWriteCells(FieldOf(record, "winner"), cells);
-    const RespReply* const late = record.Find("late");
-    cells.push_back(late == nullptr ? "" : late->text);
-    const std::string& value = FieldOf(record, "value").text;
-    cells.push_back(Printable(value.substr(0, value_bytes)) +
-                    (value.size() > value_bytes ? "..." : ""));
-  }
+  std::vector<ConflictCells> rows = {{"KEY", "LOST", "AT", "WINNER", "AT", "LATE", "LOST VALUE"}};
+  for (const RespReply& record : records)
+    AddRecordCells(record, value_bytes,
+                   rows.emplace_back(1, BytesCell(FieldOf(record, "key").text)));
   return records.empty() ? "" : SparseTable(rows);
+}
+
+std::vector<RespReply> SelectedRecords(const RespReply& page, const ConflictFilter& filter) {
+  std::vector<RespReply> records = FieldOf(page, "records").parts;
+  std::erase_if(records, [&filter](const RespReply& record) { return !filter.Matches(record); });
+  return records;
 }
 
 std::string ConflictsText(const RespReply& list) {
@@ -64,52 +81,133 @@ std::string ConflictsText(const RespReply& list) {
   return text;
 }
 
-// Prints this page and all later ones. Returns the number of records.
-std::uint64_t PrintLatePages(Connection& connection, const std::string& name, RespReply page,
-                             Form form) {
-  std::uint64_t count = 0;
-  if (form == Form::kJson) std::fputs("{\"records\": [\n", stdout);
-  for (;; page = Ask(connection, {"NS.LATE", name, FieldOf(page, "next").text})) {
-    const std::vector<RespReply>& records = FieldOf(page, "records").parts;
-    if (form == Form::kPeople)
-      std::fputs(ConflictTable(records, std::string::npos).c_str(), stdout);
-    for (const RespReply& record : records) {
-      if (form == Form::kJson)
-        std::printf("%s%s", count == 0 ? "" : ",", quorate::JsonOf(record).c_str());
-      ++count;
-    }
-    if (FieldOf(page, "next").text.empty()) break;
+struct ConflictOptions {
+  explicit ConflictOptions(Args& args)
+      : only_late(args.Has("--late")),
+        shows_all(args.Has("--all")),
+        clears(args.Has("--clear")),
+        applies(args.Has("--apply")),
+        only_checks(args.Has("--check")),
+        force(args.Has("--force")),
+        save(args.ValueIfGiven("--save")),
+        filter(ConflictFilter::Take(args)),
+        name(args.WordAfterSubcommand("a namespace name")) {
+    while (!args.IsAtEnd()) filter.keys.insert(UnescapedBytes(args.Word("a key")));
+    if (applies && (clears || save || shows_all))
+      throw Usage("--apply cannot be combined with --clear, --save or --all");
+    if ((clears || save) && !filter.empty())
+      throw Usage(
+          "--clear and --save take the whole late list, without keys, --prefix or --reason");
+    if (only_checks && !clears && !applies)
+      throw Usage("--check applies only to `ns conflicts` with --apply or --clear");
+    if (force && !applies) throw Usage("--force applies only to `ns conflicts` with --apply");
   }
-  std::puts(form == Form::kJson ? "]}" : Counted(count, "listed write").c_str());
+
+  bool only_late;
+  bool shows_all;
+  bool clears;
+  bool applies;
+  bool only_checks;
+  bool force;
+  std::optional<std::string> save;
+  ConflictFilter filter;
+  std::string name;
+};
+
+std::uint64_t RecordsInList(const RespReply& page) {
+  return NumberOf(page, "late_listed") - NumberOf(page, "late_cleared");
+}
+
+// Visits this page and all later ones. Returns the number of their records.
+std::uint64_t VisitLatePages(Connection& connection, const std::string& name, RespReply page,
+                             const std::function<void(const RespReply&)>& visit) {
+  std::uint64_t count = 0;
+  for (;; page = Ask(connection, {"NS.LATE", name, FieldOf(page, "next").text})) {
+    visit(page);
+    count += FieldOf(page, "records").parts.size();
+    if (FieldOf(page, "next").text.empty()) return count;
+  }
+}
+
+// Prints the selected records as they arrive, with whole values. Returns the number of all records.
+std::uint64_t PrintLatePages(Connection& connection, const ConflictOptions& options,
+                             const RespReply& first, LateCopy& copy, Form form) {
+  std::uint64_t printed = 0;
+  if (form == Form::kJson) std::fputs("{\"records\": [\n", stdout);
+  const std::uint64_t count =
+      VisitLatePages(connection, options.name, first, [&](const RespReply& page) {
+        const std::vector<RespReply> records = SelectedRecords(page, options.filter);
+        if (form == Form::kPeople)
+          std::fputs(ConflictTable(records, std::string::npos).c_str(), stdout);
+        for (const RespReply& record : records) {
+          if (form == Form::kJson)
+            std::printf("%s%s", printed == 0 ? "" : ",", quorate::JsonOf(record).c_str());
+          copy.Add(record);
+          ++printed;
+        }
+      });
+  std::puts(form == Form::kJson ? "]}" : Counted(printed, "listed write").c_str());
   return count;
 }
 
-}  // namespace
-
-int ListLateWrites(const Asking& asking, const std::string& name, LateListAction action,
-                   Form form) {
+// The list is cleared only once it is printed, and its copy is durable.
+int ListLateRecords(const Asking& asking, const ConflictOptions& options, Form form) {
   Connection connection = Reach(asking);
+  const std::string& name = options.name;
   const RespReply first = Ask(connection, {"NS.LATE", name});
-  const std::uint64_t listed = NumberOf(first, "late_listed");
-  const std::string mark = std::to_string(listed);
-  if (action != LateListAction::kShow) Ask(connection, {"NS.LATE.CLEAR", name, mark, "CHECK"});
-  const std::uint64_t printed = PrintLatePages(connection, name, first, form);
-  if (FieldOf(first, "missing").parts.size() >= FieldOf(first, "members").parts.size())
-    std::fputs("warning: no majority of the members replied, so the list may be out of date\n",
-               stderr);
-  if (action == LateListAction::kShow) return kDone;
+  const std::string mark = std::to_string(NumberOf(first, "late_listed"));
+  if (options.clears) Ask(connection, {"NS.LATE.CLEAR", name, mark, "CHECK"});
+  LateCopy copy;
+  if (!options.only_checks && (options.clears || options.save)) {
+    if (RecordsInList(first) == 0) {
+      std::string note = "the late list is empty, so no copy is saved";
+      if (NumberOf(first, "late_cleared") > 0)
+        note += "; an earlier --clear saves one in its --save file, or in late-" + name + "-*.json";
+      std::fprintf(stderr, "%s\n", note.c_str());
+    } else {
+      options.save ? copy.Create(*options.save) : copy.CreateFor(name);
+    }
+  }
+  const std::uint64_t count = PrintLatePages(connection, options, first, copy, form);
+  WarnIfOutOfDate(first);
+  if (!options.clears && !options.save) return kDone;
+  const char* const outcome = options.clears ? "cleared" : "saved";
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
-    throw Failure(kNoOutput, "cannot write the late list, so it is not cleared");
-  if (printed != listed - NumberOf(first, "late_cleared"))
-    throw Failure(kRefused, "the late list changed while it was read, so it is not cleared; retry");
-  const bool clears = action == LateListAction::kClear;
-  if (clears) Ask(connection, {"NS.LATE.CLEAR", name, mark});
+    throw Failure(kNoOutput, absl::StrCat("cannot write the late list, so it is not ", outcome));
+  if (count != RecordsInList(first))
+    throw Failure(kRefused, absl::StrCat("the late list changed while it was read, so it is not ",
+                                         outcome, "; retry"));
+  copy.Commit();
+  if (!options.clears) return kDone;
+  if (!options.only_checks) Ask(connection, {"NS.LATE.CLEAR", name, mark});
   if (form == Form::kPeople)
-    std::puts(clears ? "the late list is cleared" : "the late list can be cleared");
+    std::puts(options.only_checks ? "the late list can be cleared" : "the late list is cleared");
   return kDone;
 }
 
-int ListConflicts(const Asking& asking, const std::string& name, Form form) {
+int ListKeyOutcomes(const Asking& asking, const ConflictOptions& options) {
+  Connection connection = Reach(asking);
+  const KeyOutcomes outcomes =
+      ReadKeyOutcomes(connection, options.name, options.filter, WithGuards::kNo);
+  const std::int64_t now_ms = NodeTimeMs(connection);
+  std::vector<ConflictCells> rows = {
+      {"KEY", "OUTCOME", "WRITES", "LAST", "AT", "WINNER", "AT", "LATE", "LOST VALUE"}};
+  std::uint64_t records = 0;
+  for (const auto& [key, outcome] : outcomes) {
+    rows.push_back({BytesCell(key), outcome.Text(now_ms), std::to_string(outcome.records)});
+    AddRecordCells(outcome.last, std::string::npos, rows.back());
+    records += outcome.records;
+  }
+  const std::string text = absl::StrCat(
+      outcomes.empty() ? "" : SparseTable(rows), Counted(records, "listed write"),
+      records > outcomes.size() ? " of " + Counted(outcomes.size(), "key") + "; --all shows each"
+                                : "",
+      "\n");
+  std::fputs(text.c_str(), stdout);
+  return kDone;
+}
+
+int ListConflicts(const Asking& asking, const ConflictOptions& options, Form form) {
   Connection connection = Reach(asking);
   RespReply records;
   RespReply missing;
@@ -118,8 +216,8 @@ int ListConflicts(const Asking& asking, const std::string& name, Form form) {
   RespReply page;
   std::string cursor;
   do {
-    page = Ask(connection, {"NS.CONFLICTS", name, cursor});
-    const std::vector<RespReply>& listed = FieldOf(page, "records").parts;
+    page = Ask(connection, {"NS.CONFLICTS", options.name, cursor});
+    const std::vector<RespReply> listed = SelectedRecords(page, options.filter);
     records.parts.insert(records.parts.end(), listed.begin(), listed.end());
     for (const RespReply& node : FieldOf(page, "missing").parts) {
       if (silent.insert(node.integer).second) missing.parts.push_back(node);
@@ -139,6 +237,30 @@ int ListConflicts(const Asking& asking, const std::string& name, Form form) {
   add("next", FieldOf(page, "next"));
   PrintReply(list, form, ConflictsText);
   return kDone;
+}
+
+}  // namespace
+
+int RunConflicts(const Asking& asking, Args args, Form form) {
+  const ConflictOptions options(args);
+  if (options.applies)
+    return ApplyLateWrites(asking, options.name, options.filter,
+                           {.only_checks = options.only_checks, .force = options.force}, form);
+  if (options.clears || options.save) return ListLateRecords(asking, options, form);
+  if (!options.only_late) return ListConflicts(asking, options, form);
+  return options.shows_all || form == Form::kJson ? ListLateRecords(asking, options, form)
+                                                  : ListKeyOutcomes(asking, options);
+}
+
+void SaveLateList(Connection& connection, const std::string& name) {
+  const RespReply first = Ask(connection, {"NS.LATE", name});
+  if (RecordsInList(first) == 0) return;
+  LateCopy copy;
+  copy.CreateFor(name);
+  VisitLatePages(connection, name, first, [&copy](const RespReply& page) {
+    for (const RespReply& record : FieldOf(page, "records").parts) copy.Add(record);
+  });
+  copy.Commit();
 }
 
 }  // namespace quorate::cli

@@ -7,11 +7,10 @@
 
 namespace quorate::cli {
 
-// Reads all pages, and prints them as one list.
-int ListConflicts(const Asking& asking, const std::string& name, Form form);
+// `args` still has the subcommand.
+int RunConflicts(const Asking& asking, Args args, Form form);
 
-enum class LateListAction { kShow, kClear, kCheckClear };
-// Prints the whole late list as it arrives, with whole values. It is cleared only once all of that is written.
-int ListLateWrites(const Asking& asking, const std::string& name, LateListAction action, Form form);
+// Copies the late list to a new file (late_copy.h), unless it is empty.
+void SaveLateList(Connection& connection, const std::string& name);
 
 }  // namespace quorate::cli

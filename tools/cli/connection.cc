@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 
@@ -97,6 +98,32 @@ bool IsError(const absl::StatusOr<RespReply>& reply, std::string_view code) {
   return reply.ok() && reply->is_error() && reply->text.starts_with(code);
 }
 
+constexpr const char* kWrongPortHint =
+    "; check that this is a node's client port (client_listen), not its peer, admin or gRPC port";
+
+// It sends nothing after the handshake, which has got far enough if it fails for a certificate.
+bool SpeaksTls(const Endpoint& at, int most_ms) {
+  const absl::StatusOr<TlsPtr> tls = TlsContext::OfClient({});
+  if (!tls.ok()) return false;
+  const absl::Status handshake = Connect(at, *tls, most_ms).status();
+  return handshake.ok() || absl::StrContains(handshake.message(), "certificate");
+}
+
+// A port that requires TLS closes the connection without a reply, and so does one with another protocol.
+absl::Status ExplainNoHello(const Endpoint& at, const absl::Status& failure, const Credentials& as,
+                            int most_ms) {
+  if (absl::IsDeadlineExceeded(failure) || absl::StrContains(failure.message(), "certificate"))
+    return failure;
+  if (!absl::IsUnavailable(failure)) {
+    return {failure.code(),
+            absl::StrCat(Render(at), ": the reply is not in the Redis protocol", kWrongPortHint)};
+  }
+  const bool lacks_tls = as.tls == nullptr && SpeaksTls(at, most_ms);
+  return absl::UnavailableError(
+      absl::StrCat(failure.message(),
+                   lacks_tls ? "; this port requires TLS: use --tls or --cacert" : kWrongPortHint));
+}
+
 }  // namespace
 
 absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms, bool is_http2) {
@@ -137,6 +164,9 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
     absl::StatusOr<Stream> stream = Connect(at, as.tls, most_ms);
     if (!stream.ok()) {
       last = stream.status();
+      if (absl::StrContains(last.message(), "TLS: ") &&
+          !absl::StrContains(last.message(), "certificate"))
+        last = absl::UnavailableError(absl::StrCat(last.message(), kWrongPortHint));
       continue;
     }
     Connection connection(at, *std::move(stream));
@@ -149,10 +179,7 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
     }
     last = hello.ok() ? absl::UnavailableError(absl::StrCat(Render(at), ": ", hello->text))
                       : hello.status();
-    // Who speaks TLS only ends it at the first word, without a reply.
-    if (as.tls == nullptr && absl::IsUnavailable(last) && !hello.ok())
-      last = absl::UnavailableError(
-          absl::StrCat(std::string(last.message()), "; if the node requires TLS, use --tls"));
+    if (!hello.ok()) last = ExplainNoHello(at, last, as, most_ms);
   }
   return last;
 }

@@ -17,6 +17,7 @@ namespace quorate::cli {
 using TlsPtr = std::shared_ptr<const TlsContext>;  // nullptr: what is said is not sealed
 
 inline constexpr int kConnectMs = 2'000;
+inline constexpr int kReplyMs = 30'000;
 
 // Who asks, and how the node is known.
 struct Credentials {
@@ -37,7 +38,7 @@ class Connection {
   static absl::StatusOr<Connection> Open(const std::vector<Endpoint>& nodes,
                                          int most_ms = kConnectMs, const Credentials& as = {});
 
-  absl::StatusOr<RespReply> Ask(const std::vector<std::string_view>& words, int most_ms = 30'000);
+  absl::StatusOr<RespReply> Ask(const std::vector<std::string_view>& words, int most_ms = kReplyMs);
   // The two halves of `Ask`, for a command with many replies. `Receive` may be called again after a timeout.
   void Send(const std::vector<std::string_view>& words) { WriteRequest(words, stream_.out()); }
   absl::StatusOr<RespReply> Receive(int most_ms);

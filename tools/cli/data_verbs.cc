@@ -20,16 +20,16 @@ constexpr int kNextNodeMs = 500;
 
 // A node that is cut off has applied nothing, and the next one may be among the majority.
 RespReply AskWhoCan(const Asking& asking, const std::vector<std::string>& command) {
-  Connection first = Reach(asking);
-  RespReply reply = Need(first.Ask({command.begin(), command.end()}));
+  Connection connection = Reach(asking);
+  RespReply reply = Need(connection.Ask({command.begin(), command.end()}));
   for (const Endpoint& node : std::span(asking.nodes).subspan(1)) {
     if (!reply.is_error() || !reply.text.starts_with("CLUSTERDOWN")) break;
     absl::StatusOr<Connection> next = Connection::Open({node}, kNextNodeMs, asking.as);
     if (!next.ok()) continue;
-    if (!asking.space.empty()) Ask(*next, {"NS.USE", asking.space});
-    reply = Need(next->Ask({command.begin(), command.end()}));
+    connection = Reached(std::move(next), asking);
+    reply = Need(connection.Ask({command.begin(), command.end()}));
   }
-  if (reply.is_error()) throw Failure(kRefused, reply.text);
+  if (reply.is_error()) throw RefusalBy(connection, reply);
   return reply;
 }
 
@@ -55,7 +55,7 @@ int Range(const Asking& asking, Args args, Form form) {
   const std::vector<RespReply>& found = reply.parts.at(0).parts;
   std::vector<std::vector<std::string>> rows = {{"key", "value"}};
   for (std::size_t i = 0; i + 1 < found.size(); i += 2)
-    rows.push_back({Printable(found[i].text), Printable(found[i + 1].text)});
+    rows.push_back({EscapedBytes(found[i].text), EscapedBytes(found[i + 1].text)});
   if (!found.empty()) std::fputs(Table(rows).c_str(), stdout);
   std::fflush(stdout);
   // Beside the rows, not among them.

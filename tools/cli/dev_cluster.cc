@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/reply_json.h"
 #include "tools/cli/failure.h"
 
 namespace quorate::cli {
@@ -203,7 +204,7 @@ absl::StatusOr<DevCluster> DevCluster::Load(const std::string& folder) {
     cluster.cut_off_ = json.value("cut_off", 0);
     cluster.made_ = json.value("made", true);
   } catch (const Json::exception& error) {
-    return absl::NotFoundError(absl::StrCat(path, ": ", error.what()));
+    return absl::NotFoundError(absl::StrCat(path, ": ", JsonErrorText(error.what())));
   }
   cluster.FindProcesses();
   return cluster;

@@ -83,6 +83,12 @@ std::string OverallHealth(const Diagnosis& diagnosis) {
   return "healthy";
 }
 
+// The released field `health` says "degraded" for a stalled member too, although that fails the check.
+std::string VerdictOf(const Diagnosis& diagnosis) {
+  std::string health = OverallHealth(diagnosis);
+  return health == "degraded" && !Stalls(diagnosis.survey).empty() ? "stalled" : health;
+}
+
 nlohmann::ordered_json AlarmDetailsOfMember(const SurveyedMember& member) {
   nlohmann::ordered_json details = nlohmann::ordered_json::array();
   if (!member.report) return details;
@@ -100,11 +106,10 @@ nlohmann::ordered_json AlarmDetailsOfMember(const SurveyedMember& member) {
 }
 
 void PrintDiagnosisAsJson(const Diagnosis& diagnosis) {
-  nlohmann::ordered_json json = {{"health", OverallHealth(diagnosis)},
-                                 {"quorum", diagnosis.without_quorum.empty()},
-                                 {"without_quorum", diagnosis.without_quorum},
-                                 {"stalls", Stalls(diagnosis.survey)},
-                                 {"not_served", diagnosis.unserved.certain}};
+  nlohmann::ordered_json json = {
+      {"health", OverallHealth(diagnosis)},         {"verdict", VerdictOf(diagnosis)},
+      {"quorum", diagnosis.without_quorum.empty()}, {"without_quorum", diagnosis.without_quorum},
+      {"stalls", Stalls(diagnosis.survey)},         {"not_served", diagnosis.unserved.certain}};
   for (const auto& [node, member] : diagnosis.survey) {
     json["members"].push_back({{"node", node},
                                {"address", member.address},
@@ -155,6 +160,8 @@ std::string SummaryOf(const Diagnosis& diagnosis) {
   if (!diagnosis.without_quorum.empty()) return Abridged(diagnosis.without_quorum);
   if (!diagnosis.unserved.certain.empty())
     return "no replica serves " + Abridged(diagnosis.unserved.certain);
+  if (const std::vector<std::string> stalls = Stalls(diagnosis.survey); !stalls.empty())
+    return Abridged(stalls);
   if (diagnosis.unserved.possible.empty()) return "every namespace has a quorum";
   return absl::StrCat("no member that replied serves ", Abridged(diagnosis.unserved.possible),
                       "; add the others to --at");
@@ -168,7 +175,7 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
                     Printable(absl::StrJoin(AlarmsOfMember(member), ",")),
                     Printable(PlainDetailOfMember(diagnosis.survey, node))});
   }
-  std::string text = absl::StrCat(SparseTable(rows), "\n", OverallHealth(diagnosis), ": ",
+  std::string text = absl::StrCat(SparseTable(rows), "\n", VerdictOf(diagnosis), ": ",
                                   Printable(SummaryOf(diagnosis)), "\n");
   for (const auto& [node, member] : diagnosis.survey) {
     if (!member.report) continue;

@@ -96,7 +96,17 @@ constexpr HelpTopic kTopics[] = {
      "ns info carts"},
     {"ns create", "NAME strong|eventual", "create a namespace and print its ID", "",
      "ns create carts eventual"},
-    {"ns drop", "NAME", "delete a namespace and all its keys", "", "ns drop carts"},
+    {"ns drop", "NAME [--check]", "delete a namespace and all its keys",
+     "It warns of the late writes that it gives up, and first saves the late list in a new file.\n"
+     "  --check  do not drop; list those writes; exit code 1 if there are any",
+     "ns drop carts --check\nns drop carts"},
+    {"ns quota", "NAME [--keys N] [--bytes N]",
+     "show a namespace's size and quota, or set the quota",
+     "0 means unlimited. A limit that is not given stays as it is.",
+     "ns quota carts\nns quota carts --keys 1000000"},
+    {"ns transfer", "NAME NODE", "make a node the leader of a namespace",
+     "Waits up to 10 seconds for the transfer. Rebalancing does not undo it. Needs admin on *.",
+     "ns transfer default 2"},
     {"ns mode", "NAME strong|eventual [--check | --watch]",
      "switch the mode of a namespace while it is in use",
      "  --check   do not switch; report what would block the switch and how long writes would\n"
@@ -118,14 +128,27 @@ constexpr HelpTopic kTopics[] = {
      "  --after TIME  with `allow`: nodes start by themselves after this long without a quorum\n"
      "  --check       change nothing; exit code 1 if the command would be refused",
      "ns fallback orders allow --after 10s\nns fallback orders start --at 10.0.0.5:7001"},
-    {"ns conflicts", "NAME [--late | --clear]", "list the writes that lost to a concurrent write",
+    {"ns conflicts", "NAME [KEY…] [--late | --apply | --clear]",
+     "list the writes that lost to a concurrent write, or put them back",
      "It asks all members, and names those that do not reply. Each keeps its latest 10000 "
      "records.\n"
      "Lost values are listed only with the setting lost_kept_ms.\n"
      "It includes the late list: writes of an outage, which keep their values until cleared.\n"
-     "  --late   print only the late list, with whole values\n"
-     "  --clear  print it, then empty it; needs the admin grant. With --check it is not emptied",
-     "ns conflicts carts\nns conflicts carts --clear --json > late.json"},
+     "  --late       print only the late list: each key's outcome, which is its last listed write\n"
+     "  --all        with --late, print every record, as --json does\n"
+     "  --apply      give each key that outcome, unless it has changed since it was listed; exit\n"
+     "               code 1 if a key is skipped. It can be repeated, and leaves the list as it is\n"
+     "  --force      with --apply, overwrite such keys too; an eventual namespace needs it\n"
+     "  --save FILE  print the late list, and copy it to a new file\n"
+     "  --clear      print and copy it, then empty it; needs the admin grant. Without --save,\n"
+     "               the copy is late-NAME-*.json in the current directory, or else in TMPDIR\n"
+     "  --check      with --apply or --clear, change nothing\n"
+     "KEY…, --prefix TEXT and --reason REASON,… select what is printed or applied. The reasons "
+     "are\n"
+     "outranked, displaced, maybe-deleted, expired, eventual and unordered. In keys and values,\n"
+     "\\xNN is a byte and \\\\ a backslash.",
+     "ns conflicts carts --late\nns conflicts carts --apply --prefix cart: --check\n"
+     "ns conflicts carts apples --apply\nns conflicts carts --clear --save late.json"},
     {"ns history", "NAME [on]", "show a strong namespace's history, or turn it on",
      "A history keeps past revisions and enables leases and the etcd API. It cannot be turned "
      "off.\n"
@@ -136,24 +159,36 @@ constexpr HelpTopic kTopics[] = {
     {"members", "[add NODE HOST:PORT | remove NODE | replace NODE NEW-NODE HOST:PORT]",
      "list or change the members of a running cluster",
      "  --lost    the member's disk is permanently lost; eventual writes that only it held are\n"
-     "            lost too\n"
+     "            lost too, and so are its late writes, of which the command warns\n"
+     "  --check   with --lost, change nothing; list those late writes; exit code 1 if there are "
+     "any\n"
      "  --watch   show progress until the change is complete\n"
      "NODE is a node ID and HOST:PORT a peer address. Initialize a new node with\n"
      "`quorate-node join` and start it before adding it; see docs/operate/members.md.",
      "members\nmembers replace 2 4 10.0.0.4:7101 --lost --watch"},
+    {"clock", "reset [--force]", "recover from a wrong cluster time",
+     "Declares the members' wall clocks correct. Keys keep their remaining TTL. Needs admin on *.\n"
+     "  --force  also move cluster time past the future timestamps of the first node of --at;\n"
+     "           keys and locks of all namespaces then expire that much early",
+     "clock reset"},
     {"backup", "[--verify] FILE", "back up a running cluster to a file, or verify the file",
      "Each namespace is copied as of one moment, with its settings, expiry times and leases.\n"
      "FILE is created or replaced only when the backup is complete. Needs the admin grant.\n"
+     "If its node fails, the backup starts over on the next node of --at.\n"
      "Without a quorum, --ns and --eventual copy what one node has of eventual namespaces.\n"
      "  --verify    check all checksums of FILE and list its contents; contacts no cluster\n"
      "  --ns NAME   back up only this namespace\n"
      "  --eventual  back up only the eventual namespaces",
      "backup monday.backup\nbackup --verify monday.backup"},
-    {"restore", "FILE", "restore a backup to a new, running cluster of any size",
+    {"restore", "FILE [--ns NAME] [--as NAME]", "restore a backup to a running cluster of any size",
      "Verifies FILE first. Its namespaces must be absent or empty in the cluster. After an error\n"
      "or Ctrl-C, what was restored is removed again. Needs the admin grant.\n"
-     "  --ns NAME  restore only this namespace",
-     "restore monday.backup --at 10.0.0.5:7001"},
+     "  --ns NAME  restore only this namespace\n"
+     "  --as NAME  restore it under this name, for example beside the original\n"
+     "  --abandon  without FILE: empty and release the namespace of --ns after an interrupted "
+     "restore",
+     "restore monday.backup --at 10.0.0.5:7001\nrestore monday.backup --ns carts --as "
+     "carts-monday"},
     {"import", "etcd --from HOST:PORT", "copy a running etcd into a namespace",
      "Copies keys with their revisions, and leases with their remaining times, and verifies the\n"
      "copy. The namespace must be absent or empty, and serves only once the import is complete.\n"

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tools/cli/asking.h"
+#include "tools/cli/loss_warnings.h"
 #include "tools/cli/processes.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/verbs.h"
@@ -78,10 +79,15 @@ int RunMembers(Args args, Form form) {
   const Asking asking = TakeAsking(args);
   const bool lost = args.Has("--lost");
   const bool follows = args.Has("--watch");
+  const bool only_checks = args.Has("--check");
   const std::string verb = args.WordOr("");
   std::vector<std::string> command = {"CLUSTER.MEMBERS"};
   Change change;
-  const auto number = [&args](const std::string& what) { return ToNumber(args.Word(what), what); };
+  const auto number = [&args](const std::string& what) {
+    const std::int64_t node = ToNumber(args.Word(what), what);
+    if (node == 0) throw Usage(what + ": 0 is not a node ID; they start at 1");
+    return node;
+  };
   if (verb == "remove" || verb == "replace") change.goes = number("the member's node ID");
   if (verb == "add" || verb == "replace") change.comes = number("the new node's ID");
   if (change.comes != 0) {
@@ -98,8 +104,13 @@ int RunMembers(Args args, Form form) {
   if (lost && change.goes == 0)
     throw Usage("--lost applies only to `members remove` and `members replace`");
   if (lost) command.push_back("LOST");
+  if (only_checks && (!lost || follows))
+    throw Usage("--check applies only with --lost, and without --watch");
   args.End();
   Connection connection = Reach(asking);
+  const std::vector<std::string> query = {"CLUSTER.LOSSES", std::to_string(change.goes)};
+  if (only_checks) return CheckLosses(connection, query, form);
+  if (lost) WarnOfLosses(FindLosses(connection, query));
   const RespReply reply = Ask(connection, command);
   // With --watch and --json all are lines of one kind.
   if (!follows || form == Form::kPeople)

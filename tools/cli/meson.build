@@ -2,6 +2,7 @@
 cli_lib = static_library(
   'quorate_cli',
   files('../../node/poller.cc', '../../node/reply_json.cc'),  # cheaper to compile twice than as a batch of their own
+  'admin_commands.cc',
   'args.cc',
   'asking.cc',
   'backup.cc',
@@ -19,6 +20,10 @@ cli_lib = static_library(
   'fallback_command.cc',
   'help.cc',
   'interrupt.cc',
+  'late_apply.cc',
+  'late_copy.cc',
+  'late_list.cc',
+  'loss_warnings.cc',
   'member_verbs.cc',
   'processes.cc',
   'restore.cc',

@@ -51,6 +51,16 @@ void RestoreTarget::Complete() {
   Release();
 }
 
+void RestoreTarget::EmptyInterrupted(const std::string& name) {
+  if (IsReserved(name)) Prepare(name, 0);
+  // The other restore may have completed just before this one reserved the namespace.
+  const bool was_interrupted = !changes_.empty() && changes_.back().was_interrupted;
+  if (was_interrupted) Clear(name);
+  Complete();
+  if (!was_interrupted)
+    throw Failure(kRefused, absl::StrCat("namespace ", name, " has no incomplete restore"));
+}
+
 Failure RestoreTarget::Abandon(const Failure& failure, const char* undone) {
   std::string outcome = undone;
   try {
@@ -113,9 +123,10 @@ void RestoreTarget::RequireEmpty(const std::string& name) {
   Select(name);
   const RespReply size = client_.Ask({"DBSIZE"});
   if (size.integer == 0) return;
-  throw Failure(kRefused,
-                absl::StrCat("namespace ", name, " already holds ", Counted(size.integer, "key"),
-                             "; ", command_, " to a new cluster, or empty the namespace"));
+  throw Failure(
+      kRefused,
+      absl::StrCat("namespace ", name, " already holds ", Counted(size.integer, "key"), "; ",
+                   command_, " to a new cluster or under another name, or empty the namespace"));
 }
 
 std::uint64_t RestoreTarget::Prepare(const std::string& name, std::uint64_t wanted_id) {

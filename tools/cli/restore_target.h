@@ -55,6 +55,8 @@ class RestoreTarget {
   void AgeLeases(std::span<const BackupLease> ages);
   // Ends the reservations.
   void Complete();
+  // Empties and releases a namespace that an interrupted restore has left. Refuses any other.
+  void EmptyInterrupted(const std::string& name);
   // Undoes what it can. Returns the failure together with its outcome, which is `undone` if all went well.
   Failure Abandon(const Failure& failure, const char* undone);
 

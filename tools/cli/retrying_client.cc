@@ -11,7 +11,6 @@
 namespace quorate::cli {
 namespace {
 
-constexpr std::chrono::seconds kRetryTime(30);
 constexpr std::chrono::seconds kShortRetryTime(2);
 constexpr std::chrono::milliseconds kMaxRetryPause(250);
 
@@ -43,7 +42,8 @@ std::uint64_t NumberOf(const RespReply& reply, std::string_view name) {
   return static_cast<std::uint64_t>(FieldOf(reply, name).integer);
 }
 
-RetryingClient::RetryingClient(Asking asking) : asking_(std::move(asking)) {
+RetryingClient::RetryingClient(Asking asking, std::chrono::seconds retry_time)
+    : asking_(std::move(asking)), retry_time_(retry_time) {
   asking_.space.clear();
   absl::StatusOr<Connection> opened = Connection::Open(asking_.nodes, kConnectMs, asking_.as);
   if (!absl::IsDeadlineExceeded(opened.status())) connection_ = Reached(std::move(opened), asking_);
@@ -83,10 +83,10 @@ RespReply RetryingClient::Try(const Command& command, const Check& is_final,
     if (!lasting.empty() && reply.ok() && IsError(*reply, lasting) &&
         now >= *failed_at + kShortRetryTime)
       return *std::move(reply);
-    if (now >= *failed_at + kRetryTime) {
+    if (now >= *failed_at + retry_time_) {
       Need(reply.status());
       throw Failure(kNoAnswer, absl::StrCat(std::string(command.front()), " did not succeed in ",
-                                            kRetryTime.count(), " seconds",
+                                            retry_time_.count(), " seconds",
                                             reply->text.empty() ? "" : ": ", reply->text));
     }
     std::this_thread::sleep_for(pause);

@@ -4,6 +4,7 @@
 //   seconds. The namespace selected with `Use` is selected again on each connection.
 // Errors: Failure is thrown, also after Ctrl-C (interrupt.h). Threads: one.
 #pragma once
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -16,13 +17,15 @@
 
 namespace quorate::cli {
 
+inline constexpr std::chrono::seconds kRetryTime(30);
+
 class RetryingClient {
  public:
   using Command = std::vector<std::string_view>;
   using Check = std::function<bool(const RespReply&)>;
 
   // Connects. Fails at once if no node listens; one that is only slow is tried again.
-  explicit RetryingClient(Asking asking);
+  explicit RetryingClient(Asking asking, std::chrono::seconds retry_time = kRetryTime);
 
   // The reply may be an error that is not temporary. One that is no error is retried too, until it passes `is_final`.
   // The temporary error `lasting` is returned after two seconds.
@@ -43,6 +46,7 @@ class RetryingClient {
   absl::StatusOr<RespReply> Send(const Command& command);
 
   Asking asking_;  // `space` is the selected namespace
+  const std::chrono::seconds retry_time_;
   std::optional<Connection> connection_;
   std::vector<std::string> greeting_;
   bool hears_interrupt_ = true;

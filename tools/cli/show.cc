@@ -5,6 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "engine/base/hex.h"
 #include "node/reply_json.h"
 
 namespace quorate::cli {
@@ -13,7 +16,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 std::string Dump(const Json& value, int indent) {
-  return value.dump(indent, ' ', false, Json::error_handler_t::replace) + "\n";
+  return EscapeJsonControls(value.dump(indent, ' ', false, Json::error_handler_t::replace)) + "\n";
 }
 
 // Of a letter of many bytes one counts.
@@ -42,6 +45,31 @@ std::string Printable(std::string_view text) {
   return out;
 }
 
+std::string EscapedBytes(std::string_view bytes) {
+  return Printable(absl::StrReplaceAll(std::string(bytes), {{"\\", "\\\\"}}));
+}
+
+std::string BytesCell(std::string_view bytes) {
+  if (bytes.empty()) return "\"\"";
+  if (bytes == "\"\"") return "\\x22\\x22";
+  if (bytes == "-") return "\\x2d";
+  std::string text = absl::StrReplaceAll(EscapedBytes(bytes), {{"  ", " \\x20"}});
+  if (text.back() == ' ') text.replace(text.size() - 1, 1, "\\x20");
+  if (text.front() == ' ') text.replace(0, 1, "\\x20");
+  return text;
+}
+
+std::string UnescapedBytes(std::string_view text) {
+  std::string bytes;
+  while (!text.empty()) {
+    const std::optional<std::string> byte =
+        text.size() >= 4 && text.starts_with("\\x") ? DecodeHex(text.substr(2, 2)) : std::nullopt;
+    bytes.push_back(byte ? byte->front() : text.front());
+    text.remove_prefix(byte ? 4 : text.starts_with("\\\\") ? 2 : 1);
+  }
+  return bytes;
+}
+
 void PrintJson(const Json& value) { std::fputs(Dump(value, 2).c_str(), stdout); }
 
 void PrintVersion(Form form) {
@@ -57,7 +85,10 @@ void PrintError(const std::string& text, int exit_code, Form form) {
     PrintJson({{"error", text}, {"exit", exit_code}});
   } else {
     std::fflush(stdout);
-    std::fprintf(stderr, "quorate: %s\n", text.c_str());
+    std::string lines;
+    for (const absl::string_view line : absl::StrSplit(text, '\n'))
+      absl::StrAppend(&lines, Printable(std::string(line)), "\n");
+    std::fprintf(stderr, "quorate: %s", lines.c_str());
   }
 }
 

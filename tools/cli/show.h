@@ -23,6 +23,12 @@ std::string Table(const std::vector<std::vector<std::string>>& rows);
 std::string SparseTable(const std::vector<std::vector<std::string>>& rows);
 // On one line, whatever is in it: other bytes than those of printable UTF-8 as \xNN.
 std::string Printable(std::string_view text);
+// For keys and values: as `Printable`, with a backslash doubled, so that different bytes never look alike.
+std::string EscapedBytes(std::string_view bytes);
+// For a cell of a table: also escapes what would look like padding or an empty cell. No bytes show as "".
+std::string BytesCell(std::string_view bytes);
+// Undoes the escapes of these two. Any other backslash stands for itself.
+std::string UnescapedBytes(std::string_view text);
 // "1 key", "2 keys". An empty `plural` adds "s".
 template <std::integral Integer>
 std::string Counted(Integer number, const std::string& noun, const std::string& plural = "") {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_split.h"
+#include "tools/cli/admin_commands.h"
 #include "tools/cli/asking.h"
 #include "tools/cli/conflicts.h"
 #include "tools/cli/fallback_command.h"
@@ -27,15 +28,10 @@ std::vector<std::string> TakeHistoryOptions(Args& args) {
   return options;
 }
 
-std::string DroppedText(const RespReply& id) {
-  return "dropped the namespace with ID " + ScalarText(id);
-}
-
 ReplyFormatter FormatterOfSubcommand(const std::string& subcommand) {
   if (subcommand == "list") return NamespaceListText;
   if (subcommand == "info") return NamespaceInfoText;
-  if (subcommand == "history") return HistoryStatusText;
-  return subcommand == "drop" ? DroppedText : ScalarText;
+  return subcommand == "history" ? HistoryStatusText : ScalarText;
 }
 
 void WarnOfFutureWrites(const Asking& asking, const std::string& name) {
@@ -63,8 +59,6 @@ struct NamespaceOptions {
       : only_checks(args.Has("--check")),
         follows(args.Has("--watch")),
         force(args.Has("--force")),
-        only_late(args.Has("--late")),
-        clears(args.Has("--clear")),
         after(args.Value("--after", "")) {
     const std::string nodes = args.Value("--without", "");
     if (nodes.empty()) return;
@@ -75,19 +69,15 @@ struct NamespaceOptions {
   void CheckFor(const std::string& subcommand) const {
     if ((follows || force || !without.empty()) && subcommand != "mode")
       throw Usage("--watch, --without and --force apply only to `ns mode`");
-    if ((only_late || clears) && subcommand != "conflicts")
-      throw Usage("--late and --clear apply only to `ns conflicts`");
     if (!after.empty() && subcommand != "fallback")
       throw Usage("--after applies only to `ns fallback NAME allow`");
-    if (only_checks && subcommand != "mode" && subcommand != "fallback" && !clears)
-      throw Usage("--check applies only to `ns mode`, `ns fallback` and `ns conflicts --clear`");
+    if (only_checks && subcommand != "mode" && subcommand != "fallback")
+      throw Usage("--check does not apply to `ns " + subcommand + "`");
   }
 
   bool only_checks;
   bool follows;
   bool force;
-  bool only_late;
-  bool clears;
   std::string after;
   std::vector<std::int64_t> without;
 };
@@ -105,16 +95,32 @@ int RunModeCommand(const Asking& all, const SwitchOrder& order, const NamespaceO
   return code;
 }
 
+// Options may precede it, so it is found in a copy without them.
+std::string FindSubcommand(Args copy) {
+  for (const char* const flag :
+       {"--check", "--watch", "--force", "--late", "--all", "--clear", "--apply"})
+    copy.Has(flag);
+  for (const char* const option : {"--after", "--without", "--revisions", "--bytes", "--keys",
+                                   "--save", "--prefix", "--reason"})
+    copy.Value(option, "");
+  return copy.Word(
+      "list, create, drop, info, mode, fallback, history, quota, transfer or conflicts");
+}
+
 }  // namespace
 
 int RunSpaces(Args args, Form form) {
   const Asking asking = TakeAsking(args);
+  const std::string verb = FindSubcommand(args);
+  if (verb == "conflicts") return RunConflicts(asking, std::move(args), form);
+  if (verb == "drop") return RunDrop(asking, std::move(args), form);
+  if (verb == "quota") return RunQuota(asking, std::move(args), form);
+  if (verb == "transfer") return RunTransfer(asking, std::move(args), form);
   const NamespaceOptions options(args);
   const std::vector<std::string> retention = TakeHistoryOptions(args);
-  const std::string verb =
-      args.Word("list, create, drop, info, mode, fallback, history or conflicts");
-  if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode" &&
-      verb != "history" && verb != "conflicts" && verb != "fallback")
+  args.Word("a subcommand");
+  if (verb != "list" && verb != "create" && verb != "info" && verb != "mode" && verb != "history" &&
+      verb != "fallback")
     throw Usage("ns: unknown subcommand \"" + verb + "\"");
   options.CheckFor(verb);
   if (verb == "fallback" && retention.empty())
@@ -135,12 +141,6 @@ int RunSpaces(Args args, Form form) {
   if (!action.empty()) command.push_back(action);
   command.insert(command.end(), retention.begin(), retention.end());
   args.End();
-  if (options.clears)
-    return ListLateWrites(
-        asking, command[1],
-        options.only_checks ? LateListAction::kCheckClear : LateListAction::kClear, form);
-  if (options.only_late) return ListLateWrites(asking, command[1], LateListAction::kShow, form);
-  if (verb == "conflicts") return ListConflicts(asking, command[1], form);
   if (verb == "mode")
     return RunModeCommand(asking, {command[1], command[2], options.without, options.force}, options,
                           form);

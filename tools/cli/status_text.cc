@@ -76,6 +76,14 @@ std::string MemberStateText(const std::string& standing) {
   return standing == "goes" ? "leaving" : standing;
 }
 
+// A fault of the replica, or else what its clients can do.
+std::string GroupStateText(const RespReply& group) {
+  std::string state = TextAt(group, "state");
+  const std::string availability = TextAt(group, "availability");
+  if (state != "ok" || availability.empty()) return state;
+  return availability == "local" ? "no quorum; serves locally" : availability;
+}
+
 std::string NodesAt(const RespReply& map, const char* name) {
   std::string nodes;
   for (const RespReply& node : ListAt(map, name))
@@ -140,13 +148,17 @@ std::string ClusterStatusText(const RespReply& status) {
   for (const RespReply& member : ListAt(status, "members"))
     members.push_back({TextAt(member, "node"), TextAt(member, "at")});
   TextRows groups = {{"namespace", "leader", "term", "committed", "applied", "state"}};
+  std::string notes;
   for (const RespReply& group : ListAt(status, "groups")) {
+    if (TextAt(group, "availability") == "fallback")
+      absl::StrAppend(&notes, "\n", TextAt(group, "name"),
+                      " is in fallback: its writes stay on this node until the quorum returns");
     groups.push_back({TextAt(group, "name"), LeaderText(group), TextAt(group, "term"),
-                      TextAt(group, "commit"), TextAt(group, "applied"), TextAt(group, "state")});
+                      TextAt(group, "commit"), TextAt(group, "applied"), GroupStateText(group)});
   }
   return absl::StrCat("as seen by node ", TextAt(status, "node"), ", which is ",
                       IntegerAt(status, "ready") == 0 ? "not ready" : "ready", "\n\n",
-                      Table(members), "\n", SparseTable(groups));
+                      Table(members), "\n", SparseTable(groups), notes, notes.empty() ? "" : "\n");
 }
 
 std::string MemberChangeBlockerText(const RespReply& membership) {

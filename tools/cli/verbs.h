@@ -11,6 +11,7 @@ int RunDev(Args args, Form form);      // a local cluster
 int RunVerify(Args args, Form form);   // a local cluster under faults
 int RunSpaces(Args args, Form form);   // ns
 int RunMembers(Args args, Form form);  // members
+int RunClock(Args args, Form form);
 int RunBackup(Args args, Form form);
 int RunImport(Args args, Form form);
 int RunRestore(Args args, Form form);

@@ -47,7 +47,7 @@ void PrintWatchJson(const RespReply& message) {
   PrintJsonLine(line);
 }
 
-// Tabs separate the columns; `Printable` escapes those in keys and values.
+// Tabs separate the columns; `EscapedBytes` escapes those in keys and values.
 void PrintWatchText(const RespReply& message) {
   const std::string& kind = FieldOf(message, "kind").text;
   std::string text;
@@ -59,8 +59,9 @@ void PrintWatchText(const RespReply& message) {
   for (const RespReply& event : FieldOf(message, "events").parts) {
     const RespReply& value = FieldOf(event, "value");
     absl::StrAppend(&text, kind == "rows" ? "row" : Printable(FieldOf(event, "type").text), "\t",
-                    Printable(FieldOf(event, "key").text),
-                    value.kind == RespReply::Kind::kNull ? "" : "\t", Printable(value.text), "\n");
+                    EscapedBytes(FieldOf(event, "key").text),
+                    value.kind == RespReply::Kind::kNull ? "" : "\t", EscapedBytes(value.text),
+                    "\n");
   }
   std::fputs(text.c_str(), stdout);
   std::fflush(stdout);
