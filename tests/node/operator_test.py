@@ -48,7 +48,7 @@ class OperatorTest(unittest.TestCase):
         ann.retry('AUTH', 'ann', 'secret')
         ann.retry('NS.CREATE', 'etcd', 'strong')
         ann.retry('NS.HISTORY', 'etcd', 'ON')
-        ann.retry('NS.FALLBACK', 'default', 'DENY')  # it needs the latest cluster version
+        ann.retry('NS.FALLBACK', 'default', 'DENY')  # until the cluster version allows it
         seen = len(self.cluster.events(1, 'audit.operation'))
 
         def assert_logged(*expected):
@@ -59,7 +59,10 @@ class OperatorTest(unittest.TestCase):
                              list(expected))
             self.assertTrue(all(event['address'].startswith('127.0.0.1:') for event in events))
 
-        for line, *expected in (('NS.CREATE a strong', 'ns.create a done'), ('NS.QUOTA a 5 0', 'ns.quota a done'),
+        ann('NS.CREATE', 'a', 'strong')
+        assert_logged('resp ann ns.create a done')
+        ann.retry('NS.HISTORY', 'a')  # until it serves
+        for line, *expected in (('NS.QUOTA a 5 0', 'ns.quota a done'),
                                 ('NS.MODE a eventual', 'ns.mode a done'), ('NS.MODE a strong EPOCH 99', 'ns.mode a refused'),
                                 ('NS.DROP a', 'ns.drop a done'), ('NS.DROP default', 'ns.drop default refused'),
                                 ('NS.CREATE \x1b strong', r'ns.create \x1b refused'), ('CLUSTER.REMOVE 1', 'members.remove * refused'),
@@ -83,6 +86,7 @@ class OperatorTest(unittest.TestCase):
         assert_logged('http ann ns.create b done', 'http ann ns.drop b done')
         with self.cluster.api(1, metadata=[('authorization', 'Basic ' + base64.b64encode(b'ann:secret').decode())]) as api:
             api.namespaces.Create(namespace='c')
+            ann.retry('NS.HISTORY', 'c')
             api.kv.Txn(namespace='c', success=[{'delete_range': {'start': b'a', 'end': b'z'}}])
             api.namespaces.Drop(namespace='c')
             failure(api.namespaces.Drop, namespace='default')

@@ -68,12 +68,12 @@ int RunQuota(const Asking& asking, Args args, Form form) {
   const std::optional<std::string> bytes = TakeQuotaLimit(args, "--bytes");
   const std::string name = args.WordAfterSubcommand("a namespace name");
   args.End();
-  Connection connection = Reach(asking);
-  RespReply quota = Ask(connection, {"NS.QUOTA", name});
+  RetryingClient client(asking);  // a new namespace has no replica for a moment
+  RespReply quota = client.Ask({"NS.QUOTA", name});
   if (keys || bytes) {
     const std::string max_keys = keys.value_or(std::to_string(NumberOf(quota, "most_rows")));
     const std::string max_bytes = bytes.value_or(std::to_string(NumberOf(quota, "most_bytes")));
-    Ask(connection, {"NS.QUOTA", name, max_keys, max_bytes});
+    client.Ask({"NS.QUOTA", name, max_keys, max_bytes});
     // A follower of an eventual namespace may not have applied them yet.
     for (std::size_t i = 0; i + 1 < quota.parts.size(); i += 2) {
       if (quota.parts[i].text == "most_rows") quota.parts[i + 1].integer = std::stoll(max_keys);
