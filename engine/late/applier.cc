@@ -326,7 +326,7 @@ bool LateApplier::Decide(Write write) {
   }
   const bool is_deleted_unseen =
       write.keeps_value() && last.tombstone() && !last.is_stub() && last.version > write.replaced;
-  if (!is_under_floor && (write.rank < held || is_deleted_unseen)) {
+  if ((!is_under_floor && write.rank < held) || is_deleted_unseen) {
     List(write, LateReason::kOutranked, WriterOf(last));
     return false;
   }
@@ -355,7 +355,7 @@ bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
     rows_.Store(write.key, slot, row);
     return true;
   }
-  table_.AddMarker(write.key, row);
+  write.is_version7 ? table_.AddMarkerAtAnyRank(write.key, row) : table_.AddMarker(write.key, row);
   if (!slot.present()) return false;
   rows_.Delete(write.key, slot);
   return true;

@@ -137,7 +137,7 @@ RowView LateTable::Find(Sets& sets, std::string_view key) {
 bool LateTable::Add(Sets sets, std::string_view key, RowView marker) {
   REQUIRE(marker.tombstone());
   const RowRank rank = LateRankOf(marker);
-  if (rank <= state_.floor || rank <= LateRankOf(Find(sets, key))) return false;
+  if (rank <= LateRankOf(Find(sets, key))) return false;
   std::string stored_key = LateKey(sets.prefix(sets.number), key);
   if (sets.found && !sets.is_found_old) {
     INVARIANT(sets.rows.count > 0);
@@ -155,6 +155,10 @@ bool LateTable::IsFull(const LateRows& rows) const {
 }
 
 void LateTable::AddMarker(std::string_view key, const RowView& marker) {
+  if (LateRankOf(marker) > state_.floor) AddMarkerAtAnyRank(key, marker);
+}
+
+void LateTable::AddMarkerAtAnyRank(std::string_view key, const RowView& marker) {
   if (!Add(Deletes(), key, marker)) return;
   state_.markers.highest = std::max(state_.markers.highest, LateRankOf(marker));
   if (!IsFull(state_.markers.rows)) return;
@@ -164,6 +168,7 @@ void LateTable::AddMarker(std::string_view key, const RowView& marker) {
 
 void LateTable::AddExpiryMarker(std::string_view key, const RowView& marker) {
   REQUIRE(marker.is_stub());
+  if (LateRankOf(marker) <= state_.floor) return;
   if (Add(Expiries(), key, marker) && IsFull(state_.expiries.rows)) StartSet(Expiries());
 }
 

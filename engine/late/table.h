@@ -52,6 +52,8 @@ class LateTable {
   RowView FindMarker(std::string_view key);
   // These do nothing unless it outranks the floor, and the key's marker of that kind.
   void AddMarker(std::string_view key, const RowView& marker);
+  // For a late delete. The floor may cover its rank, but not the later time at which it is applied.
+  void AddMarkerAtAnyRank(std::string_view key, const RowView& marker);
   void AddExpiryMarker(std::string_view key, const RowView& marker);
   void DropMarkers();
   // Does nothing if its position is listed already.

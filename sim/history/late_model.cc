@@ -135,7 +135,7 @@ void LateModel::OnExpiredRowRemoved(const std::string& key, bool has_expiry_mark
   if (last == last_puts_.end()) return;
   const Rank rank = last->second.rank;
   if (!has_expiry_markers) return AddMarker(key, rank);
-  if (std::min(limits_.max_markers, limits_.max_marker_bytes) > 1 || rank <= floor_) return;
+  if (!has_one_marker() || rank <= floor_) return;
   const auto [former_key, former_rank] = std::exchange(last_expiry_, {key, rank});
   const auto former = last_puts_.find(former_key);
   if (former != last_puts_.end() && former != last && former->second.rank == former_rank)
@@ -148,12 +148,18 @@ void LateModel::EndEntry() {
   }
 }
 
-// Scenarios allow only sets of one marker, or of the default size, which no run fills.
 void LateModel::AddMarker(const std::string& key, const Rank& rank) {
-  if (std::min(limits_.max_markers, limits_.max_marker_bytes) > 1 || rank <= floor_ ||
-      (key == last_marker_.first && rank <= last_marker_.second))
-    return;
+  if (rank > floor_) KeepMarker(key, rank);
+}
+
+void LateModel::KeepMarker(const std::string& key, const Rank& rank) {
+  if (!has_one_marker() || (key == last_marker_.first && rank <= last_marker_.second)) return;
   floor_ = std::max(floor_, std::exchange(last_marker_, {key, rank}).second);
+}
+
+// Scenarios allow only sets of one marker, or of the default size, which no run fills.
+bool LateModel::has_one_marker() const {
+  return std::min(limits_.max_markers, limits_.max_marker_bytes) <= 1;
 }
 
 void LateModel::OnRangeDeleted(const Version& version) {
@@ -306,12 +312,15 @@ void LateModel::Judge(const Context& context, const Version& made, const Eventua
   LastWrite last = LastWriteOf(own.key, row);
   bool wins = false;
   if (!row && last.rank <= floor_) {
+    const bool is_deleted_unseen = sets_only_ttl && last.is_delete && last.is_marked &&
+                                   last.stored > write.replaced &&
+                                   (!has_one_marker() || last_marker_.first == own.key);
     last = {};
     Rank dated = is_fallback ? Rank{write.replaced, made} : rank;
     if (!is_fallback && event.is_version7 &&
         (floor_.first.era != made.era || floor_.first.origin == kBaseOrigin))
       dated = {made, {}};
-    wins = dated > floor_;
+    wins = dated > floor_ && !is_deleted_unseen;
   } else {
     const Version& by = last.rank.second;
     const bool is_own =
@@ -339,8 +348,9 @@ void LateModel::Judge(const Context& context, const Version& made, const Eventua
   }
   Version writer = made;
   if (write.is_refresh) writer = eventual_eras_.contains(rank.first.era) ? rank.first : Version();
-  SetLastWrite(own.key, {rank, here, writer, !own.value, true});
-  if (!own.value) AddMarker(own.key, rank);
+  const bool is_marked = !own.value && (event.is_version7 || rank > floor_);
+  SetLastWrite(own.key, {rank, here, writer, !own.value, true, {}, is_marked});
+  if (is_marked) KeepMarker(own.key, rank);
   ++now_.applied;
   if (own.value || row) event.changes.push_back(std::move(own));
 }

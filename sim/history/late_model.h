@@ -124,7 +124,8 @@ class LateModel {
     Version made = {};  // {}: it is an ordinary strong write
     bool is_delete = false;
     bool is_late = false;
-    Version foreign = {};  // of another node's value, which it has only refreshed
+    Version foreign = {};    // of another node's value, which it has only refreshed
+    bool is_marked = false;  // a late delete that has left a marker
   };
   struct Record {
     Index listed;
@@ -148,6 +149,8 @@ class LateModel {
   Version JustAfter(const Version& value) const;
   bool HadSeen(const Version& made, const EventualWrite& write, const LastWrite& last) const;
   void AddMarker(const std::string& key, const Rank& rank);
+  void KeepMarker(const std::string& key, const Rank& rank);
+  bool has_one_marker() const;
   void AddRecord(Index index, const Version& made, const KeyWrite& write);
 
   KvLimits limits_;

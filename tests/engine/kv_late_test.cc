@@ -357,6 +357,19 @@ TEST(LateRule, AFallbackRefreshChangesOnlyTheExpiryTimeAndLosesToWritesInEitherO
   EXPECT_EQ(store.Summary(), "in doubt");
 }
 
+TEST(LateRule, AFallbackRefreshUndoesNoLateDeleteBelowTheFloor) {
+  Store store;
+  store.is_version7 = true;
+  store.Allow();
+  store.Strong(Put{"k", "v", 5});
+  const Version early = store.base();
+  store.Strong(CommandWith(DeleteRangeOp{"x", "z"}));
+  const Version later = store.base();
+  store.Late({0, 10, 2}, DeleteOf("k", early));
+  store.Late({0, 20, 3}, {"k", "v", 50, later, true, {0, early.ord, 0}});
+  EXPECT_EQ(store.Summary(), "-, v outranked");
+}
+
 TEST(LateRule, BelowVersion7ARefreshNeedsItsValue) {
   for (const std::uint64_t now_ms : {4U, 5U}) {
     Switched store(PutOf("k", "v", {}, 5));

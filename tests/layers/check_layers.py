@@ -46,7 +46,7 @@ REPLICA_PARTS = {
 }
 REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem in stems}
 # The stems of the files in engine/late/ that belong to the core: the replicated state.
-LATE_CORE = {'applier', 'codec', 'cursor_table', 'entry', 'state', 'table'}
+LATE_CORE = {'applier', 'codec', 'cursor_table', 'entry', 'state', 'submitter', 'table'}
 # The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
 ENGINE_LAYERS = [
     {'base'},
