@@ -258,7 +258,8 @@ Refusal Fallback::Write(ReplicaContext& context, const ClientRequest& request,
     }
     std::uint64_t logged = 0;
     for (const auto& [id, group] : groups_) logged += group.log.Pending(context.late).bytes;
-    if (was_full || logged > kMaxLogFactor * limit || log.HasTooManyLogs(context.view()))
+    const bool fits = !was_full || (log.AwaitsWrite() && growth <= limit);
+    if (!fits || logged > kMaxLogFactor * limit || log.HasTooManyLogs(context.view()))
       return Refusal::kFallbackFull;
     SOMETIMES(true, "fallback.written");
     log.Append(context, effect->writes);

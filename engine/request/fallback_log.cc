@@ -102,14 +102,17 @@ void FallbackLog::Compact(ReplicaContext& context, std::size_t written, std::siz
   const OriginAt upto{id_.origin, compaction_->upto.seq};
   if (!compaction_->last_copy) {
     // Each new row of the overlay must be outpaced, however small it is.
-    const FallbackOverlay::Copies copies = overlay_.Copy(
-        compaction_->copied, upto, std::max(context.step.options.max_late_page_bytes, 2 * written));
-    if (!copies.writes.empty()) Append(context, copies.writes);
-    compaction_->copied = copies.upto;
-    if (copies.upto != upto) return;
+    for (std::size_t bytes = 0; compaction_->copied != upto;) {
+      if (bytes > 2 * written) return;
+      const FallbackOverlay::Copies copies =
+          overlay_.Copy(compaction_->copied, upto, context.step.options.max_late_page_bytes);
+      if (!copies.writes.empty()) Append(context, copies.writes);
+      compaction_->copied = copies.upto;
+      bytes += copies.bytes;
+    }
     if (overlay_.start() != OriginAt{} && overlay_.start() <= upto) Append(context, {});
-    compaction_->last_copy = own->log.last().seq;
-    INVARIANT(*compaction_->last_copy > upto.seq);
+    // A drain needs an entry after those that are deleted.
+    compaction_->last_copy = std::max(own->log.last().seq, Next(upto.seq));
   }
   if (own->log.durable() < *compaction_->last_copy) return;
   if (own->decided.seq < upto.seq) {
@@ -118,6 +121,10 @@ void FallbackLog::Compact(ReplicaContext& context, std::size_t written, std::siz
     overlay_.DropTo(upto);
   }
   compaction_.reset();
+}
+
+bool FallbackLog::AwaitsWrite() const {
+  return compaction_ && compaction_->last_copy && *compaction_->last_copy > overlay_.last().seq;
 }
 
 bool FallbackLog::IsLoaded(const ReplicaView& view, const Raft& raft) const {

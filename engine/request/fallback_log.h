@@ -29,6 +29,8 @@ class FallbackLog {
   // Continues or starts a compaction, before a write of so many bytes. Requires: `IsLoaded`.
   void Compact(ReplicaContext& context, std::size_t written, std::size_t slack);
 
+  // Whether a compaction has found nothing to repeat. The next write then lets it empty the overlay.
+  bool AwaitsWrite() const;
   // Whether the overlay has every undecided entry of the node's logs in the current era.
   bool IsLoaded(const ReplicaView& view, const Raft& raft) const;
   // The undecided entries of these logs.

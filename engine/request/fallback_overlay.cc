@@ -34,7 +34,8 @@ void FallbackOverlay::Add(OriginAt at, const OriginEntry& entry) {
     if (write.seen.empty()) write.seen = stamp;
     const auto former = rows_.find(write.key);
     const std::uint64_t new_in = former == rows_.end() ? 0 : Take(former).new_in;
-    Insert({EncodeOneWrite(write), at, new_in});
+    // A delete must reach the Raft log, where a write in doubt may have stored the key.
+    Insert({EncodeOneWrite(write), at, write.value ? new_in : 0});
   }
 }
 
@@ -97,18 +98,26 @@ FallbackOverlay::Copies FallbackOverlay::Copy(OriginAt after, OriginAt upto,
   EventualWrites writes;
   std::size_t bytes = 0;
   auto next = by_entry_.lower_bound({{after.origin, Next(after.seq)}, {}});
-  for (; next != by_entry_.end() && next->first <= upto; ++next) {
-    if (bytes >= max_bytes && next->first != after) return {Payload(EncodeWrites(writes)), after};
-    after = next->first;
-    const Row& row = rows_.at(next->second);
-    const EventualWrite write = FallbackWritesIn(row.write).front();
-    bytes += OverlayBytesOf(write);
-    // A drain needs an entry after those that are deleted.
-    const bool is_forgotten = row.has_expired && row.new_in == outage_ && row.at != last_;
-    SOMETIMES(is_forgotten, "fallback.expired_key_forgotten");
-    if (!is_forgotten) writes.push_back(write);
+  while (next != by_entry_.end() && next->first <= upto) {
+    const OriginAt at = next->first;
+    const std::size_t former_writes = writes.size();
+    std::size_t entry_bytes = 0;
+    for (; next != by_entry_.end() && next->first == at; ++next) {
+      const Row& row = rows_.at(next->second);
+      const EventualWrite write = FallbackWritesIn(row.write).front();
+      entry_bytes += OverlayBytesOf(write);
+      const bool is_forgotten = row.has_expired && row.new_in == outage_;
+      SOMETIMES(is_forgotten, "fallback.expired_key_forgotten");
+      if (!is_forgotten) writes.push_back(write);
+    }
+    if (bytes > 0 && bytes + entry_bytes > max_bytes) {
+      writes.resize(former_writes);
+      return {Payload(EncodeWrites(writes)), after, bytes};
+    }
+    bytes += entry_bytes;
+    after = at;
   }
-  return {Payload(EncodeWrites(writes)), upto};
+  return {Payload(EncodeWrites(writes)), upto, bytes};
 }
 
 }  // namespace quorate

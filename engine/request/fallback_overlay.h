@@ -22,13 +22,14 @@ namespace quorate {
 class FallbackOverlay {
  public:
   struct Copies {
-    Payload writes;  // of an origin entry; empty: there are none
-    OriginAt upto;   // the entries that they come from end here
+    Payload writes;         // of an origin entry; empty: there are none
+    OriginAt upto;          // the entries that they come from end here
+    std::size_t bytes = 0;  // of the overlay that they cover
   };
 
   // An entry without writes records that an operator has started fallback. Requires: last < at.
   void Add(OriginAt at, const OriginEntry& entry);
-  // Before the last entry, neither the overlay nor the applied state had a value of this key.
+  // The last entry puts this key, of which neither the overlay nor the applied state had a value.
   void MarkNew(std::string_view key) { rows_.at(key).new_in = outage_; }
   // The entries so far may reach the Raft log.
   void OnLeader() { ++outage_; }
@@ -43,8 +44,8 @@ class FallbackOverlay {
   bool Contains(std::string_view key) const { return rows_.contains(key); }
   // By how much `bytes` would grow if the entry were added; 0 if it would not.
   std::size_t GrowthBy(const Payload& writes) const;
-  // Repeats the writes of the entries after `after`, at most up to `upto`, until they have about `max_bytes`. It leaves out new keys
-  // that have expired: nothing of them has left this node, and they hide no stored value.
+  // Repeats the writes of the entries after `after`, at most up to `upto`: one entry, or as many as fit `max_bytes`. It leaves out new
+  // keys that have expired: nothing of them has left this node, and they hide no stored value.
   Copies Copy(OriginAt after, OriginAt upto, std::size_t max_bytes) const;
 
   OriginAt last() const { return last_; }

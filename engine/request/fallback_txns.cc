@@ -93,6 +93,7 @@ class FallbackBatchRows final : public TxnSource {
     row.shown = {write.value() ? OpStatus::kOk : OpStatus::kNotFound, 0, base, write.expiry_ms,
                  std::optional<std::string>(write.value())};
     row.is_written = true;
+    if (!write.value()) row.is_new = false;
     if (!write.is_only_expiry) row.refreshes = {};
   }
   const std::map<std::string_view, Row>& rows() const { return rows_; }

@@ -351,6 +351,8 @@ TEST_F(FallbackService, MemoryAndLogFollowTheLiveKeys) {
   Enter();
   const std::string padding(500, 'x');
   ASSERT_EQ(Set("cold", "first"), "ok");
+  ASSERT_EQ(Shown(Do({DeleteOp{"deleted"}})), "nil");
+  ASSERT_EQ(Set("deleted", "brief", {Ttl::Kind::kRelative, 5}), "ok");
   for (int i = 0; i < 1000; ++i) {
     ASSERT_EQ(Set("hot" + std::to_string(i % 5), padding + std::to_string(i)), "ok");
     ASSERT_EQ(Set("brief" + std::to_string(i), padding, {Ttl::Kind::kRelative, 5}), "ok");
@@ -359,6 +361,8 @@ TEST_F(FallbackService, MemoryAndLogFollowTheLiveKeys) {
   }
   Restart();
   EXPECT_EQ(Value("cold") + Value("hot4"), "first" + padding + "999");
+  const std::array<std::string_view, 1> deleted{"deleted"};
+  EXPECT_TRUE(replica().fallback().MayHaveWritten(kGroup, deleted));
   Heal();
   EXPECT_EQ(Value("cold") + Value("hot4") + Value("brief0"), "first" + padding + "999nil");
   EXPECT_LT(late().applied, 100U);
