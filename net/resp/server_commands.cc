@@ -84,6 +84,7 @@ constexpr CommandsOfRelease kCommandsByRelease[] = {
      "setrange substr touch"},
     {"0.3.0", "backup.age cluster.scrub ns.restore"},
     {"0.5.0", "kv.del ns.fallback ns.late ns.late.clear"},
+    {"0.6.0", "cluster.losses ns.late.guards ns.losses"},
 };
 
 const char* FirstReleaseOf(const CommandInfo& info) {

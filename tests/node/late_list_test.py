@@ -107,19 +107,21 @@ class LateListTest(unittest.TestCase):
         self.assertEqual((self.directory / 'taken').read_text(), 'kept')
 
     def test_a_ttl_change_undoes_no_update_and_no_delete(self):
-        keys = 'ttl:same', 'ttl:updated', 'ttl:deleted'
+        keys = 'ttl:same', 'ttl:updated', 'ttl:deleted', 'ttl:longer', 'ttl:endless'
         for key in keys:
             self.one.retry('KV.PUT', key, 'session', 'W', 'all')
             wait_until(lambda: self.three('GET', key) == b'session', 'node 3 has the key')
         self.switch_without_3()
         for key in keys:
             self.assertEqual(self.three.retry('EXPIRE', key, 3600), 1)
-        self.one.retry('MSET', 'ttl:same', 'session', 'ttl:updated', 'updated')
+        self.one.retry('MSET', 'ttl:endless', 'session', 'ttl:updated', 'updated')
+        self.one.retry('SET', 'ttl:same', 'session', 'EX', 1800)
+        self.one.retry('SET', 'ttl:longer', 'session', 'EX', 7200)
         self.one.retry('DEL', 'ttl:deleted')
-        self.heal(3)
+        self.heal(5)
         self.assertRegex(self.cli('ns conflicts carts --late').stdout, r'ttl:same +TTL until \S+ +1 +TTL change on node 3')
-        self.assertEqual(self.apply(code=1), dict(zip(keys, ('written', 'other-value', 'other-value'))))
-        self.assertEqual(self.one.retry('MGET', *keys), [b'session', b'updated', None])
+        self.assertEqual(self.apply(code=1), dict(zip(keys, ('written', 'other-value', 'other-value', 'newer', 'newer'))))
+        self.assertEqual(self.one.retry('MGET', *keys), [b'session', b'updated', None, b'session', b'session'])
         self.assertGreater(self.one.retry('TTL', 'ttl:same'), 3000)
 
     def test_a_long_list_is_applied_beside_a_writer(self):

@@ -106,6 +106,11 @@ class OutcomeWriter {
     const bool has_winner = FieldOf(outcome.last, "winner").kind != RespReply::Kind::kNull;
     if (outcome.changes_only_ttl && (is_absent ? has_winner : !has_value))
       return ApplyResult::kOtherValue;
+    // Nor to shorten a TTL that the other side has extended further.
+    const std::int64_t stored_ms = is_absent ? 0 : FieldOf(row, "expires_ms").integer;
+    if (outcome.changes_only_ttl && has_winner && outcome.expires_ms() != 0 &&
+        (stored_ms == 0 || stored_ms > outcome.expires_ms()))
+      return ApplyResult::kNewer;
     return ApplyResult::kWritten;
   }
 
