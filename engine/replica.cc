@@ -97,6 +97,7 @@ StepContext Replica::StepAt(Now now) {
           .sleepers = heartbeats_.sleepers(),
           .clock = clock(),
           .expiries = expiry_.expiries(),
+          .snapshots_in = snapshots_in_,
           .version = cluster_version(),
           .snapshots_open = groups_.snapshots_open(),
           .disk = disk_.notice(),
@@ -153,7 +154,12 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         if (in.space == space_) return;
         step.space = space_ = in.space;
         budget_.RequestSweep();
-        if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
+        if (space_ == Space::kLow) {
+          forwarding_.OnSpaceLow(context);
+          for (auto& [group, raft] : groups_.all()) {
+            if (raft.DropPartialSnapshot(step)) groups_.Touch(group);
+          }
+        }
         for (const GroupId group : groups_.Led())
           InGroup(group, [&](Raft& raft) { raft.OfferLeadership(step); });
       },

@@ -186,6 +186,7 @@ class Replica {
   std::optional<PersistSeq> cluster_id_write_;  // nullopt: the catalogue has no ID yet
   PortRequest last_port_request_;
   Space space_ = Space::kEnough;
+  SnapshotAdmission snapshots_in_;
   std::optional<StopReason> stopped_;
 
   GroupSet groups_;

@@ -15,6 +15,7 @@
 #include "engine/options.h"
 #include "engine/peer/peers.h"
 #include "engine/peer/sleepers.h"
+#include "engine/raft/snapshot_admission.h"
 #include "engine/time/cluster_clock.h"
 #include "engine/time/expiries.h"
 
@@ -156,6 +157,7 @@ struct StepContext {
   const Sleepers& sleepers;
   const ClusterClock& clock;
   const Expiries& expiries;
+  SnapshotAdmission& snapshots_in;
   ClusterVersion version = kClusterVersion1;
   std::size_t snapshots_open = 0;       // groups of which this node is sending a snapshot
   DiskNotice disk = {};                 // this node's

@@ -248,6 +248,8 @@ class Raft {
   // Installs the complete state in `generation` like a snapshot; a leader steps down. false: it cannot be used now.
   bool InstallRebuilt(StepContext& context, Generation generation, const StatePosition& state,
                       NodeId rows_of);
+  // For a disk that is nearly full. false: no snapshot is partly received.
+  bool DropPartialSnapshot(StepContext& context);
   // Repeats the reads of the log that have failed (engine/repair/log_repair.h).
   void RetryReads();
   // Steps down, and truncates the log. Requires: it leads, and the entry at `from` can never be committed.

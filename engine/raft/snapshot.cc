@@ -301,7 +301,10 @@ void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChun
       chunk.configuration_index > chunk.name.entry.index) {
     return context.out.Drop(DropReason::kMalformed);
   }
-  if (context.space == Space::kLow) {
+  const bool is_admitted = context.space != Space::kLow &&
+                           (group_ == kSystemGroup ||
+                            context.snapshots_in.Admit(group_, context.now.mono, context.options));
+  if (!is_admitted) {
     context.out.Drop(DropReason::kNoSpace);
     return Answer(context, from, chunk.name, SnapshotVerdict::kNoSpace);
   }
@@ -421,6 +424,15 @@ void Raft::AbandonIncoming(StepContext& context) {
   if (group_ != kSystemGroup)
     context.out.Emit(DropGeneration{group_, incoming_->generation, PersistSeq()});
   incoming_.reset();
+}
+
+// The leader closes its view while it is refused, so the transfer could not resume anyway.
+bool Raft::DropPartialSnapshot(StepContext& context) {
+  if (!incoming_ || incoming_->complete) return false;
+  SOMETIMES(true, "snapshot.dropped_for_space");
+  context.snapshots_in.OnCopyDropped(group_, context.now.mono, context.options);
+  AbandonIncoming(context);
+  return true;
 }
 
 // The one record that makes the received state this node's state.

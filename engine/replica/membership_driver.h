@@ -14,7 +14,7 @@
 //   the present voters has reported, which covers every quorum write, and that a majority of the next ones holds the result.
 // Late writes: a leaving member is excluded from fallback, and stays until it has settled its debts. Those of a member that was
 //   removed as lost are cancelled.
-// Source: docs/operate/members.md.
+// Source: docs/internals/raft.md.
 #pragma once
 #include <cstdint>
 #include <map>

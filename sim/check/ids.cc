@@ -488,6 +488,8 @@ constexpr CheckRow kCheckRows[] = {
      "a merge of several eventual entries writes no more keys than a message may have entries"},
     {Check::kFullDiskIsNoticed, "RES-4",
      "a node holds writes back once its disk has fewer free bytes or inodes than its reserve"},
+    {Check::kPartialSnapshotIsDropped, "RES-9",
+     "a node whose disk is nearly full keeps no partly received snapshot"},
     {Check::kSpaceIsLeftForPeers, "RES-5",
      "an isolated node accepts no eventual put while the entries that only it holds exceed one "
      "member's share of its free space"},

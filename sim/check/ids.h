@@ -191,6 +191,7 @@ enum class Check : std::uint8_t {
   kMergeIsBounded,
   kSpaceIsLeftForPeers,
   kFullDiskIsNoticed,
+  kPartialSnapshotIsDropped,
   kAnsweredOnce,
   kWellFormedAnswer,
   kDroppedRefused,

@@ -49,6 +49,18 @@ void CheckStateBytes(Verdicts& verdicts, const Machine& machine, std::int64_t li
   });
 }
 
+// Half a copy would keep the disk full, even after the other nodes have deleted its keys.
+void CheckPartialSnapshots(Verdicts& verdicts, const Machine& machine) {
+  if (!machine.serving() || machine.replica()->space() != Space::kLow) return;
+  for (const auto& one : machine.replica()->groups()) {
+    const std::optional<Incoming>& incoming = one.second.incoming();
+    verdicts.Expect(Check::kPartialSnapshotIsDropped, !incoming || incoming->complete, [&] {
+      return absl::StrCat("n", machine.id().value(), " keeps a part of a snapshot of g",
+                          one.first.value(), " on a full disk");
+    });
+  }
+}
+
 }  // namespace
 
 ResourceMeter::ResourceMeter(Shared& shared)
@@ -58,8 +70,10 @@ void ResourceMeter::Measure(Machines& machines) {
   std::vector<ResourceCheck::Sample> samples;
   for (const std::unique_ptr<Machine>& machine : machines) samples.push_back(SampleOf(*machine));
   if (shared_.config.checks.invariants) check_.OnSamples(shared_.now(), samples);
-  for (const std::unique_ptr<Machine>& machine : machines)
+  for (const std::unique_ptr<Machine>& machine : machines) {
     CheckStateBytes(shared_.verdicts, *machine, shared_.config.checks.state_bytes);
+    if (shared_.config.checks.invariants) CheckPartialSnapshots(shared_.verdicts, *machine);
+  }
   if (shared_.config.disk.capacity_bytes == 0) return;
   for (const std::unique_ptr<Machine>& machine : machines) MeasureDisk(*machine);
 }

@@ -1,6 +1,6 @@
 // sim/phases/resource_meter.h — measures the machines: for the resource checks, and for disks with a capacity.
 //
-// Reported ids: RES-4.
+// Reported ids: RES-4, RES-9.
 #pragma once
 #include "sim/check/resources.h"
 #include "sim/machine/machine.h"

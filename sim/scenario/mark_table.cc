@@ -427,6 +427,8 @@ const std::vector<KnownMark>& KnownMarks() {
        "a client's write that was in the log twice was applied once and got the same reply"},
       {"snapshot.chunk_buffered",
        "a snapshot chunk arrived before its turn, and was installed later"},
+      {"snapshot.dropped_for_space",
+       "a node dropped a partly received snapshot, because its disk was nearly full"},
       {"snapshot.installed", "a node installed a snapshot"},
       {"snapshot.installed_after_crash",
        "a node that crashed during a snapshot install completed one later"},

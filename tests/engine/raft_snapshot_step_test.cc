@@ -277,6 +277,51 @@ TEST(Rule09, ATransferThatTheLogHasOvertakenIsGivenUp) {
   EXPECT_EQ(Fixture::All<DropGeneration>(effects).size(), 1u);
 }
 
+TEST(Rule09, AFullDiskDropsAPartialCopyAndTheNextOneStartsOver) {
+  Fixture f;
+  SnapshotChunk chunk{.term = Term(1),
+                      .name = {At(9, 1), Generation(1), BootNumber(1)},
+                      .number = 0,
+                      .last = false,
+                      .rows = Payload("r"),
+                      .configuration_index = {},
+                      .configuration = f.Group().configuration()};
+  const InstallChunk install = Fixture::All<InstallChunk>(f.From(2, chunk)).at(0);
+  f.Step(ChunkInstalled{install.id, Fixture::kGroup, 0, true});
+  EXPECT_TRUE(Fixture::All<DropGeneration>(f.Step(DiskSpace{Space::kTight})).empty());
+  EXPECT_EQ(Fixture::All<DropGeneration>(f.Step(DiskSpace{Space::kLow})).at(0).generation,
+            install.generation);
+  chunk.number = 1;
+  EXPECT_EQ(Fixture::Sent<SnapshotReply>(f.From(2, chunk)).at(0).verdict,
+            SnapshotVerdict::kNoSpace);
+  f.Step(DiskSpace{Space::kEnough});
+  const SnapshotReply reply = Fixture::Sent<SnapshotReply>(f.From(2, chunk)).at(0);
+  EXPECT_EQ(reply.verdict, SnapshotVerdict::kWants);
+  EXPECT_EQ(reply.next, 0u);
+}
+
+TEST(SnapshotAdmission, TakesOneAtATimeAfterADropAndLetsNoneStarveTheOthers) {
+  const Options options;
+  const auto at = [&](int timeouts) {
+    return MonoTime{} + options.election_timeout_max * timeouts;
+  };
+  const GroupId large(2);
+  const GroupId small(3);
+  SnapshotAdmission admission;
+  EXPECT_TRUE(admission.Admit(large, at(1), options));
+  EXPECT_TRUE(admission.Admit(small, at(1), options));
+  admission.OnCopyDropped(large, at(1), options);
+  admission.OnCopyDropped(small, at(1), options);
+  EXPECT_TRUE(admission.Admit(large, at(2), options));
+  EXPECT_FALSE(admission.Admit(small, at(2), options));
+  admission.OnCopyDropped(large, at(2), options);
+  EXPECT_FALSE(admission.Admit(large, at(3), options));
+  EXPECT_TRUE(admission.Admit(small, at(3), options));
+  EXPECT_TRUE(admission.Admit(large, at(5), options));  // the other transfer has stalled or ended
+  EXPECT_TRUE(admission.Admit(large, at(100), options));
+  EXPECT_TRUE(admission.Admit(small, at(100), options));
+}
+
 // The snapshot lacks eventual writes that this node has already dropped from its origin logs.
 TEST(Rule09, CompactionThatWaitedForASnapshotStartsWhenTheSnapshotIsRefused) {
   Recovered recovered = Fixture::Fresh(3);

@@ -155,7 +155,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'snapshot.started': ('A snapshot transfer has begun. Both sides log it; `direction` is `send` or `receive`.', ''),
         'snapshot.completed': ('The transfer has finished. `bytes` includes retransmissions.', ''),
         'snapshot.aborted': (
-            'The transfer ended early, for example because the connection or the leadership was lost.',
+            'The transfer ended early, for example because the connection or the leadership was lost, or the disk was full.',
             'If it repeats, the member cannot catch up: check its disk and its network.'),
     },
     'Clients': {
@@ -246,6 +246,7 @@ The values of `operation` in `audit.operation`. `namespace` is `*` if the operat
 | `backup`, `restore.begin`, `restore.end` | Each namespace of a backup or an etcd snapshot; a restore or an import |
 | `clock.reset`, `scrub`, `partition` | `CLUSTER.RESETCLOCK`, `CLUSTER.SCRUB START`, `CLUSTER.CUT` |
 | `client.kill`, `script.flush` | `CLIENT KILL`, `SCRIPT FLUSH` |
+
 ## Rejected frames
 
 The values of `why` in `peer.frame_rejected`:
