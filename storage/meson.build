@@ -54,6 +54,7 @@ rocks_lib = static_library(
   'log/segment_files.cc',
   'log/threaded_log.cc',
   'state/rocks_background_errors.cc',
+  'state/rocks_block_cache.cc',
   'state/rocks_blocks.cc',
   'state/rocks_change_files.cc',
   'state/rocks_compression.cc',
@@ -72,6 +73,7 @@ rocks_lib = static_library(
   'state/rocks_scrubber.cc',
   'state/rocks_status.cc',
   'state/rocks_store.cc',
+  'state/rocks_suspicions.cc',
   dependencies: [storage_dep, rocksdb_dep, threads_dep],
 )
 rocks_dep = declare_dependency(link_with: rocks_lib, dependencies: [storage_dep, rocksdb_dep, threads_dep])

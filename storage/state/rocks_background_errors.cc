@@ -19,8 +19,14 @@ class BackgroundErrors::Events final : public rocksdb::EventListener {
 
   // A lack of space does not stop writes, and makes RocksDB check the free space before each later compaction.
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
-    if (error->IsCorruption()) errors_->on_damage_(StatusOf(*error, "compaction"));
-    if (reason != rocksdb::BackgroundErrorReason::kCompaction || !error->IsIOError()) {
+    const bool is_compaction = reason == rocksdb::BackgroundErrorReason::kCompaction;
+    bool may_pass = is_compaction && error->IsIOError();
+    if (error->IsCorruption() && is_compaction) {
+      may_pass = absl::IsUnavailable(errors_->suspicions_->Judge(StatusOf(*error, "compaction")));
+    } else if (error->IsCorruption()) {
+      errors_->suspicions_->Confirm(StatusOf(*error, "compaction"));
+    }
+    if (!may_pass) {
       errors_->has_failed_ = true;
     } else if (!error->IsNoSpace()) {
       *error = rocksdb::Status::OK();

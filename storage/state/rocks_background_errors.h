@@ -1,7 +1,7 @@
 // storage/state/rocks_background_errors.h — decides what the errors of RocksDB's flushes and compactions lead to.
 //
-// Model: by default, RocksDB refuses all writes after any of them. A compaction that fails with an I/O error has changed
-//   nothing, so that error is withdrawn, and RocksDB tries again each second. Failed writes of a flush or of the manifest
+// Model: by default, RocksDB refuses all writes after any of them. A compaction that fails with an I/O error or a suspect
+//   read has changed nothing, so that error is withdrawn, and RocksDB tries again each second. Failed writes of a flush or of the manifest
 //   stay fatal, because it is unknown what they have left on the disk.
 // Threads: any.
 #pragma once
@@ -10,7 +10,7 @@
 #include <mutex>
 
 #include "absl/status/status.h"
-#include "storage/state/rocks_status.h"
+#include "storage/state/rocks_suspicions.h"
 
 namespace rocksdb {
 class EventListener;
@@ -20,8 +20,8 @@ namespace quorate {
 
 class BackgroundErrors : public std::enable_shared_from_this<BackgroundErrors> {
  public:
-  // `on_damage` receives the corruption that compactions find.
-  explicit BackgroundErrors(DamageListener on_damage) : on_damage_(std::move(on_damage)) {}
+  explicit BackgroundErrors(std::shared_ptr<DamageSuspicions> suspicions)
+      : suspicions_(std::move(suspicions)) {}
 
   std::shared_ptr<rocksdb::EventListener> Listener();
 
@@ -34,7 +34,7 @@ class BackgroundErrors : public std::enable_shared_from_this<BackgroundErrors> {
  private:
   class Events;
 
-  const DamageListener on_damage_;
+  const std::shared_ptr<DamageSuspicions> suspicions_;
   std::atomic<bool> has_failed_ = false;
   mutable std::mutex mutex_;
   absl::Status compaction_error_;

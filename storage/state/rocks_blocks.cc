@@ -13,6 +13,9 @@
 namespace quorate {
 namespace {
 
+// The index has two keys of each block. Blocks of this many times the size of a key keep it to about 3% of the file.
+constexpr std::size_t kMinKeysOfBlock = 64;
+
 class TableBlockPolicy final : public rocksdb::FlushBlockPolicy {
  public:
   explicit TableBlockPolicy(rocksdb::FlushBlockPolicy* by_size) : by_size_(by_size) {}
@@ -21,15 +24,18 @@ class TableBlockPolicy final : public rocksdb::FlushBlockPolicy {
   bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
     constexpr std::size_t kSuffixBytes = 8;
     const std::string_view table = TablePrefixOf({key.data(), key.size() - kSuffixBytes});
-    if (table_ == table) return by_size_->Update(key, value);
-    const bool is_first_row = !table_;
-    table_ = table;
-    return !is_first_row;
+    const bool begins_block =
+        table_ == table ? by_size_->Update(key, value) && bytes_ >= kMinKeysOfBlock * key.size()
+                        : table_.has_value();
+    if (table_ != table) table_ = table;
+    bytes_ = (begins_block ? 0 : bytes_) + key.size() + value.size();
+    return begins_block;
   }
 
  private:
   const std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
   std::optional<std::string> table_;  // of the previous row
+  std::size_t bytes_ = 0;             // of the rows in the current block
 };
 
 class TableBlockPolicyFactory final : public rocksdb::FlushBlockPolicyFactory {

@@ -86,6 +86,11 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
     const rocksdb::IOStatus status = Open(handle);
     return status.ok() ? handle->Prefetch(offset, size, options, debug) : status;
   }
+  rocksdb::IOStatus InvalidateCache(std::size_t offset, std::size_t size) override {
+    FileHandle handle;
+    const rocksdb::IOStatus status = Open(handle);
+    return status.ok() ? handle->InvalidateCache(offset, size) : status;
+  }
   void Hint(AccessPattern pattern) override {
     if (const FileHandle handle = cache_.Find(slot_)) handle->Hint(pattern);
   }

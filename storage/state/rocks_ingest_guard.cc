@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
+#include "storage/state/rocks_read_watch.h"
 
 namespace quorate {
 namespace {
@@ -51,24 +52,34 @@ class ChecksummingFile final : public rocksdb::FSWritableFileOwnerWrapper {
 
 class ComparingFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
+  // `suspicions` is nullptr for a file that is ingested.
   ComparingFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string name,
-                const PageChecksums& written)
+                PageChecksums written, const DamageSuspicions* suspicions)
       : FSRandomAccessFileOwnerWrapper(std::move(file)),
         name_(std::move(name)),
-        written_(written) {}
+        written_(std::move(written)),
+        suspicions_(suspicions) {}
 
-  rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size,
-                         const rocksdb::IOOptions& /*options*/, rocksdb::Slice* result,
-                         char* scratch, rocksdb::IODebugContext* /*debug*/) const override {
+  rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
+                         rocksdb::Slice* result, char* scratch,
+                         rocksdb::IODebugContext* debug) const override {
+    if (suspicions_ != nullptr && !ReadWatch::IsWaitingThread())
+      return target()->Read(offset, size, options, result, scratch, debug);
     constexpr int kPauseMicroseconds = 50'000;
     std::size_t done = 0;
     std::string page;
-    while (done < size && offset + done < written_.file_size) {
-      if (ReadPage((offset + done) / kCheckedPageBytes, page).ok()) {
+    for (Duration waited; done < size && offset + done < written_.file_size;) {
+      rocksdb::IOStatus read = ReadPage((offset + done) / kCheckedPageBytes, page);
+      if (read.ok()) {
         done += page.copy(scratch + done, size - done, (offset + done) % kCheckedPageBytes);
-      } else {
-        rocksdb::SystemClock::Default()->SleepForMicroseconds(kPauseMicroseconds);
+        continue;
       }
+      if (suspicions_ != nullptr &&
+          (!read.IsCorruption() || waited >= suspicions_->confirmation_time()))
+        return read;
+      target()->InvalidateCache(0, 0).PermitUncheckedError();
+      rocksdb::SystemClock::Default()->SleepForMicroseconds(kPauseMicroseconds);
+      waited = waited + Microseconds(kPauseMicroseconds);
     }
     *result = {scratch, done};
     return rocksdb::IOStatus::OK();
@@ -95,20 +106,30 @@ class ComparingFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
 
   const std::string name_;
-  const PageChecksums& written_;
+  const PageChecksums written_;
+  const DamageSuspicions* const suspicions_;
 };
+
+// A flush writes one file, and then reads it on the same thread.
+thread_local std::pair<std::string, PageChecksums> flushed_file;
 
 class GuardedFiles final : public rocksdb::FileSystemWrapper {
  public:
-  using FileSystemWrapper::FileSystemWrapper;
+  GuardedFiles(const std::shared_ptr<rocksdb::FileSystem>& files,
+               std::shared_ptr<const DamageSuspicions> suspicions)
+      : FileSystemWrapper(files), suspicions_(std::move(suspicions)) {}
   const char* Name() const override { return "GuardedFiles"; }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = target()->NewWritableFile(name, options, file, debug);
-    if (status.ok() && name.ends_with(kIngestedFile))
+    if (status.ok() && name.ends_with(kIngestedFile)) {
       *file = std::make_unique<ChecksummingFile>(std::move(*file), written_[name] = {});
+    } else if (status.ok() && ReadWatch::IsWaitingThread() && name.ends_with(".sst")) {
+      flushed_file = {name, {}};
+      *file = std::make_unique<ChecksummingFile>(std::move(*file), flushed_file.second);
+    }
     return status;
   }
   rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
@@ -116,22 +137,29 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                         rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = target()->NewRandomAccessFile(name, options, file, debug);
+    if (status.ok() && name == flushed_file.first) {
+      *file = std::make_unique<ComparingFile>(
+          std::move(*file), name, std::exchange(flushed_file, {}).second, suspicions_.get());
+    }
     if (!status.ok() || !name.ends_with(kIngestedFile) || !written_.contains(name)) return status;
-    auto comparing = std::make_unique<ComparingFile>(std::move(*file), name, written_[name]);
+    auto comparing =
+        std::make_unique<ComparingFile>(std::move(*file), name, written_[name], nullptr);
     status = comparing->Verify();
     if (status.ok()) *file = std::move(comparing);
     return status;
   }
 
  private:
+  const std::shared_ptr<const DamageSuspicions> suspicions_;
   std::map<std::string, PageChecksums> written_;  // each batch uses the same names
 };
 
 }  // namespace
 
-std::shared_ptr<rocksdb::FileSystem> GuardIngestedFiles(
-    const std::shared_ptr<rocksdb::FileSystem>& files) {
-  return std::make_shared<GuardedFiles>(files);
+std::shared_ptr<rocksdb::FileSystem> GuardNewFiles(
+    const std::shared_ptr<rocksdb::FileSystem>& files,
+    std::shared_ptr<const DamageSuspicions> suspicions) {
+  return std::make_shared<GuardedFiles>(files, std::move(suspicions));
 }
 
 }  // namespace quorate

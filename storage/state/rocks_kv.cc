@@ -1,6 +1,5 @@
 #include "storage/state/rocks_kv.h"
 
-#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -104,20 +103,22 @@ class EnvWithFiles final : public rocksdb::EnvWrapper {
 
 struct ErrorWatches {
   std::shared_ptr<ReadWatch> reads;
+  std::shared_ptr<DamageSuspicions> suspicions;
   std::shared_ptr<BackgroundErrors> background;
 };
 
 class RocksKv final : public RocksDatabase {
  public:
   RocksKv(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db, std::string path,
-          const RocksOptions& options, ErrorWatches errors)
+          const RocksOptions& options, ErrorWatches errors, std::shared_ptr<BlockCache> cache)
       : errors_(std::move(errors)),
+        cache_(std::move(cache)),
         env_(std::move(env)),
         db_(std::move(db)),
         levels_(*db_, options.compaction_stagger),
         reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
-        on_damage_(options.on_damage),
-        reader_(*db_, nullptr, on_damage_),
+        is_stopping_(options.is_stopping),
+        reader_(*db_, nullptr, *errors_.suspicions),
         reads_(*db_),
         spare_reads_(*db_),
         scrubber_(*db_, errors_.reads->WatchedFiles()),
@@ -145,16 +146,23 @@ class RocksKv final : public RocksDatabase {
   // The range is not looked at: a snapshot costs the same for any.
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(
       std::string_view /*from*/, std::optional<std::string_view> /*to*/) const override {
-    return std::unique_ptr<KvReader>(new RocksReader(*db_, db_->GetSnapshot(), on_damage_));
+    return std::unique_ptr<KvReader>(
+        new RocksReader(*db_, db_->GetSnapshot(), *errors_.suspicions));
   }
   absl::Status Apply(const BatchView& batch) override;
   absl::Status Sync() override;
   ScrubStep Scrub(std::size_t max_bytes) override {
     ScrubStep step = scrubber_.Step(max_bytes);
-    if (absl::IsDataLoss(step.damage)) on_damage_(step.damage);
+    errors_.suspicions->Judge(step.damage).IgnoreError();
     return step;
   }
   ReadWatch& read_watch() override { return *errors_.reads; }
+  DamageSuspicions& suspicions() override { return *errors_.suspicions; }
+  void RecheckSuspicions() override {
+    errors_.suspicions->Recheck(
+        [this](const std::string& file) { return scrubber_.VerifyFile(file, is_stopping_); });
+  }
+  IndexMemory index_memory() const override { return cache_->index_memory(); }
   absl::Status compaction_error() const override { return errors_.background->compaction_error(); }
 
  private:
@@ -172,12 +180,13 @@ class RocksKv final : public RocksDatabase {
   absl::Status WriteFilesOrMemtable(const BatchView& batch);
 
   const ErrorWatches errors_;
+  const std::shared_ptr<BlockCache> cache_;
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
   LevelTuner levels_;  // it outlives the reclaimer, whose compactions it could end
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
   ChangeFileDeleter change_files_;              // is used only with a reclaimer
-  const DamageListener on_damage_;
+  const std::atomic<bool>* const is_stopping_;
   const RocksReader reader_;
   mutable std::mutex reads_mutex_;
   mutable ParallelReads reads_;
@@ -226,8 +235,10 @@ absl::Status RocksKv::WriteFilesOrMemtable(const BatchView& batch) {
     levels_.WaitForCompactions();  // RocksDB does not delay ingested files
     // An ingestion reads the new file and those that it overlaps, and changes nothing if that fails. The memtable reads none.
     const std::uint64_t failed_reads = errors_.reads->failures();
-    absl::Status taken = IngestBatch(*db_, path_, batch);
-    if (taken.ok() || errors_.reads->failures() == failed_reads) return Note(std::move(taken));
+    absl::Status taken = errors_.suspicions->Judge(IngestBatch(*db_, path_, batch));
+    const bool may_be_misread =
+        absl::IsUnavailable(taken) || errors_.reads->failures() != failed_reads;
+    if (taken.ok() || !may_be_misread) return Note(std::move(taken));
   }
   rocksdb::WriteBatch changes;
   for (const KvDeleteRange& range : batch.ranges) {
@@ -266,9 +277,10 @@ absl::Status RocksKv::Sync() {
 
 // Earlier releases filled the levels from the first one down. With dynamic level sizes, RocksDB would move all such data one level
 // deeper, and block flushes meanwhile. Dynamic levels reach level 2 only with terabytes.
-absl::StatusOr<bool> HasStaticLevels(rocksdb::Env& env, const std::string& path) {
+absl::StatusOr<bool> HasStaticLevels(const rocksdb::Options& store, const std::string& path) {
   rocksdb::Options options;
-  options.env = &env;
+  options.env = store.env;
+  options.table_factory = store.table_factory;
   options.info_log = NewSilentLogger();
   options.max_open_files = 20;  // so that it opens few of them
   options.skip_stats_update_on_db_open = true;
@@ -351,22 +363,25 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
       CompressionOf(ResolveCompression(wanted.compression, path));
   if (!compression.ok()) return compression.status();
   rocksdb::Env* const env = wanted.env == nullptr ? rocksdb::Env::Default() : wanted.env;
+  const auto suspicions = std::make_shared<DamageSuspicions>(wanted.on_damage);
   const ErrorWatches errors{
       std::make_shared<ReadWatch>(env->GetFileSystem(), wanted.media_errors, wanted.is_stopping),
-      std::make_shared<BackgroundErrors>(wanted.on_damage)};
+      suspicions, std::make_shared<BackgroundErrors>(suspicions)};
+  const auto cache = std::make_shared<BlockCache>(wanted.cache_bytes, wanted.max_index_bytes);
   const auto files = std::make_shared<KeptFiles>(CheckManifestReads(
-      GuardIngestedFiles(LimitOpenFiles(errors.reads->WatchedFiles(), wanted.max_open_files)),
+      GuardNewFiles(LimitOpenFiles(errors.reads->WatchedFiles(), wanted.max_open_files),
+                    suspicions),
       wanted));
   auto env_with_files = std::make_unique<EnvWithFiles>(env, files);
   rocksdb::Options options;
   options.env = env_with_files.get();
-  options.listeners = {files, errors.background->Listener()};
+  options.listeners = {files, errors.background->Listener(), cache->Listener()};
   const absl::StatusOr<bool> may_create = wanted.read_only ? false : HasNoTableFiles(*files, path);
   if (!may_create.ok()) return may_create.status();
   options.create_if_missing = *may_create;
   options.info_log = NewSilentLogger();
   options.paranoid_checks = true;
-  // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
+  // All files are opened up front: a scan can fail only on a data or index block.
   options.max_open_files = -1;
   options.max_file_opening_threads = 4;
   options.max_manifest_file_size = std::uint64_t{32} << 20;  // by default it grows to 1 GiB
@@ -379,10 +394,17 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.bytes_per_sync = kWritebackBytes;
   options.strict_bytes_per_sync = true;
   options.compaction_readahead_size = std::size_t{128} << 10;
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  SeparateTablesIntoBlocks(table);
+  cache->Configure(table);
+  // Rows are looked up one by one, many of them in vain.
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   // Levels fill from the last one up. Otherwise RocksDB puts each of the first ingested files into a deep level of its own, and
   // the compaction of a key range then rewrites it once for each of those levels.
   const absl::StatusOr<bool> is_static =
-      wanted.read_only ? absl::StatusOr<bool>(true) : HasStaticLevels(*options.env, path);
+      wanted.read_only ? absl::StatusOr<bool>(true) : HasStaticLevels(options, path);
   if (!is_static.ok()) return is_static.status();
   options.level_compaction_dynamic_level_bytes = !*is_static;
   options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
@@ -391,13 +413,6 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.level0_stop_writes_trigger = kStopLevel0Files;
   options.compression = *compression;
   options.sst_partitioner_factory = NewRunPartitioner();
-  rocksdb::BlockBasedTableOptions table;
-  table.format_version = 5;
-  SeparateTablesIntoBlocks(table);
-  // Rows are looked up one by one, many of them in vain.
-  table.block_cache = rocksdb::NewLRUCache(wanted.cache_bytes);
-  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   OpenedDb<rocksdb::DB> opened = nullptr;
   const rocksdb::Status status = wanted.read_only
                                      ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
@@ -421,9 +436,10 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   if (const std::optional<std::string> corrupt = FindCorruptFile(options, path, status))
     return absl::DataLossError("rocksdb: open " + *corrupt);
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
+  cache->Resize(*db);
   const bool is_at_zero = !wanted.read_only && db->GetLatestSequenceNumber() == 0;
   std::unique_ptr<RocksDatabase> kv(
-      new RocksKv(std::move(env_with_files), std::move(db), path, wanted, errors));
+      new RocksKv(std::move(env_with_files), std::move(db), path, wanted, errors, cache));
   if (absl::Status left = is_at_zero ? LeaveSequenceZero(*kv) : absl::OkStatus(); !left.ok())
     return left;
   return kv;

@@ -3,7 +3,8 @@
 // Model: one database, without a write-ahead log: a batch of many rows becomes files of its own, others go through the
 //   memtable, and `Sync` flushes that, so that after a crash the map is as of some batch at or after it.
 // Errors: DataLoss for corruption and for an SST file that is missing or truncated; no space =
-//   ResourceExhausted. Unavailable for a read that meets an I/O error, and for a write while compactions fail and level 0 is
+//   ResourceExhausted. Unavailable for a read that meets an I/O error or is only suspect (rocks_suspicions.h),
+//   and for a write while compactions fail and level 0 is
 //   full; both may be repeated. Anything else = Internal. After any other failed write or sync every later one is refused;
 //   only a rebuild (rocks_store.h) gets past damage.
 // Threads: any number of readers beside one writer; `Sync` beside readers and the writer.
@@ -16,8 +17,9 @@
 
 #include "storage/kv.h"
 #include "storage/state/batch_view.h"
+#include "storage/state/rocks_block_cache.h"
 #include "storage/state/rocks_read_watch.h"
-#include "storage/state/rocks_status.h"
+#include "storage/state/rocks_suspicions.h"
 
 namespace rocksdb {
 class Env;
@@ -26,7 +28,8 @@ class Env;
 namespace quorate {
 
 struct RocksOptions {
-  std::size_t cache_bytes = std::size_t{32} << 20;  // for blocks that were read
+  std::size_t cache_bytes = std::size_t{32} << 20;       // for blocks that were read
+  std::size_t max_index_bytes = std::size_t{256} << 20;  // in addition (rocks_block_cache.h)
   // Of the files that are written from now on (rocks_compression.h). Existing files are read whatever theirs is.
   std::string compression = "none";
   bool read_only = false;              // the folder stays as it is; every write is refused
@@ -52,6 +55,10 @@ class RocksDatabase : public Kv {
   virtual absl::Status Apply(const BatchView& batch) = 0;
   absl::Status Write(KvBatch batch) final { return Apply(RangesFirstBatch(batch).view()); }
   virtual ReadWatch& read_watch() = 0;
+  virtual DamageSuspicions& suspicions() = 0;
+  // Reads the suspect files again.
+  virtual void RecheckSuspicions() = 0;
+  virtual IndexMemory index_memory() const = 0;
   // OK unless compactions fail and are being retried.
   virtual absl::Status compaction_error() const = 0;
 };

@@ -317,7 +317,7 @@ class LenientKv final : public Kv {
   }
 
   const std::shared_ptr<Database> database_;
-  const DamageListener ignore_ = [](const absl::Status& /*damage*/) {};
+  mutable DamageSuspicions ignore_{[](const absl::Status& /*damage*/) {}};
   const RocksReader strict_{*database_->db, nullptr, ignore_};
 };
 

@@ -113,6 +113,8 @@ std::shared_ptr<rocksdb::FileSystem> ReadWatch::WatchedFiles() {
 
 void ReadWatch::WaitOnThisThread() { waits_for_reads = true; }
 
+bool ReadWatch::IsWaitingThread() { return waits_for_reads; }
+
 bool ReadWatch::MayWait() const {
   return waits_for_reads && !is_closing_ && (is_stopping_ == nullptr || !*is_stopping_);
 }

@@ -37,6 +37,7 @@ class ReadWatch : public std::enable_shared_from_this<ReadWatch> {
   std::shared_ptr<rocksdb::FileSystem> WatchedFiles();
   // From now on, the calling thread's reads wait until they work.
   static void WaitOnThisThread();
+  static bool IsWaitingThread();
   void StopWaiting() { is_closing_ = true; }
 
   // Of any kind. RocksDB ignores some, and reports others as corruption.

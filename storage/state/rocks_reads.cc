@@ -24,8 +24,8 @@ static_assert(kRocksVersion < 80100 || kRocksVersion >= 80503 || kRocksVersion =
                   kRocksVersion == 80404,
               "this RocksDB release can lose rows in a compaction; use 7.8, or 8.5.3 or later");
 
-// Detects failed reads without the iterator's status: each data block that misses the block cache is read and then added to
-// the cache by the same thread, unless reading, its checksum or decompression has failed.
+// Detects failed reads without the iterator's status: each data or index block that misses the block cache is read and then added
+// to the cache by the same thread, unless reading, its checksum or decompression has failed.
 class FailedBlockReads final : public rocksdb::Statistics {
  public:
   FailedBlockReads() { set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers); }
@@ -35,8 +35,10 @@ class FailedBlockReads final : public rocksdb::Statistics {
   }
 
   void recordTick(std::uint32_t ticker, std::uint64_t count) override {
-    if (ticker == rocksdb::BLOCK_CACHE_DATA_MISS) OfThisThread() += count;
-    if (ticker == rocksdb::BLOCK_CACHE_DATA_ADD) OfThisThread() -= count;
+    if (ticker == rocksdb::BLOCK_CACHE_DATA_MISS || ticker == rocksdb::BLOCK_CACHE_INDEX_MISS)
+      OfThisThread() += count;
+    if (ticker == rocksdb::BLOCK_CACHE_DATA_ADD || ticker == rocksdb::BLOCK_CACHE_INDEX_ADD)
+      OfThisThread() -= count;
   }
 
   const char* Name() const override { return "FailedBlockReads"; }
@@ -128,9 +130,7 @@ absl::StatusOr<std::optional<std::string>> RocksReader::Get(std::string_view key
   const rocksdb::Status status = db_.Get(options, key, &value);
   if (status.IsNotFound()) return std::optional<std::string>();
   if (status.ok()) return std::optional<std::string>(std::move(value));
-  absl::Status error = ReadStatusOf(status, "get");
-  if (absl::IsDataLoss(error)) on_damage_(error);
-  return error;
+  return suspicions_.Judge(ReadStatusOf(status, "get"));
 }
 
 absl::StatusOr<KvPage> RocksReader::Scan(std::string_view from, std::optional<std::string_view> to,
@@ -142,7 +142,7 @@ absl::StatusOr<KvPage> RocksReader::Scan(std::string_view from, std::optional<st
   const rocksdb::Slice end(to.value_or(""));
   if (to.has_value()) options.iterate_upper_bound = &end;
   absl::StatusOr<KvPage> page = GuardedScan(db_, options, from, limit);
-  if (absl::IsDataLoss(page.status())) on_damage_(page.status());
+  if (!page.ok()) page = suspicions_.Judge(page.status());
   if (page.ok() || !to.has_value()) return page;
   // In files without first keys in their index (rocks_blocks.h), a seek reads a block of the next file of each level, however
   // far beyond the upper bound that file begins. A bad first block would make the keys before its file unreadable too.
@@ -153,7 +153,7 @@ absl::StatusOr<KvPage> RocksReader::Scan(std::string_view from, std::optional<st
       },
       options);
   page = GuardedScan(db_, options, from, limit);
-  if (absl::IsDataLoss(page.status())) on_damage_(page.status());
+  if (!page.ok()) page = suspicions_.Judge(page.status());
   return page;
 }
 

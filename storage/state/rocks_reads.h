@@ -1,12 +1,12 @@
 // storage/state/rocks_reads.h — reads rows from RocksDB without losing a read error.
 //
 // Model: a scan returns every row of its range or fails. It does not fail for a file that begins after its range.
-// Errors: as `ReadStatusOf`. Each DataLoss goes to the listener, also one that the scan could avoid. Threads: any.
+// Errors: as `ReadStatusOf`. Each DataLoss is judged (rocks_suspicions.h), also one that the scan could avoid. Threads: any.
 #pragma once
 #include <memory>
 
 #include "storage/kv.h"
-#include "storage/state/rocks_status.h"
+#include "storage/state/rocks_suspicions.h"
 
 namespace rocksdb {
 class DB;
@@ -35,9 +35,9 @@ void SkipFiles(rocksdb::DB& db,
 
 class RocksReader final : public KvReader {
  public:
-  // Takes ownership of `snapshot`; nullptr reads the latest state. `db` and `on_damage` must outlive the reader.
-  RocksReader(rocksdb::DB& db, const rocksdb::Snapshot* snapshot, const DamageListener& on_damage)
-      : db_(db), snapshot_(snapshot), on_damage_(on_damage) {}
+  // Takes ownership of `snapshot`; nullptr reads the latest state. `db` and `suspicions` must outlive the reader.
+  RocksReader(rocksdb::DB& db, const rocksdb::Snapshot* snapshot, DamageSuspicions& suspicions)
+      : db_(db), snapshot_(snapshot), suspicions_(suspicions) {}
   ~RocksReader() override;
   RocksReader(const RocksReader&) = delete;
   RocksReader& operator=(const RocksReader&) = delete;
@@ -49,7 +49,7 @@ class RocksReader final : public KvReader {
  private:
   rocksdb::DB& db_;
   const rocksdb::Snapshot* const snapshot_;
-  const DamageListener& on_damage_;
+  DamageSuspicions& suspicions_;
 };
 
 }  // namespace quorate

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -92,36 +93,37 @@ rocksdb::Status CheckManifestFile(rocksdb::FileSystem& files, const std::string&
   return status;
 }
 
-}  // namespace
+// Gets the size of each read. false: the reader must stop.
+using ReadMeter = std::function<bool(std::size_t bytes)>;
 
-class RocksScrubber::MeteredFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+class MeteredFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
   MeteredFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string name,
-              std::uint64_t file_size, RocksScrubber& scrubber)
+              std::uint64_t file_size, const ReadMeter& meter)
       : FSRandomAccessFileOwnerWrapper(std::move(file)),
         name_(std::move(name)),
         file_size_(file_size),
-        scrubber_(scrubber) {}
+        meter_(meter) {}
 
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
     rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
     if (status.ok()) status = CheckReadLength(name_, file_size_, offset, size, result->size());
-    if (!status.ok() || scrubber_.Spend(result->size())) return status;
+    if (!status.ok() || meter_(result->size())) return status;
     return rocksdb::IOStatus::Aborted("the scrub was stopped");
   }
 
  private:
   const std::string name_;
   const std::uint64_t file_size_;
-  RocksScrubber& scrubber_;
+  const ReadMeter& meter_;
 };
 
-class RocksScrubber::MeteredFiles final : public rocksdb::FileSystemWrapper {
+class MeteredFiles final : public rocksdb::FileSystemWrapper {
  public:
-  explicit MeteredFiles(RocksScrubber& scrubber)
-      : FileSystemWrapper(scrubber.files_), scrubber_(scrubber) {}
+  MeteredFiles(const std::shared_ptr<rocksdb::FileSystem>& files, ReadMeter meter)
+      : FileSystemWrapper(files), meter_(std::move(meter)) {}
   const char* Name() const override { return "MeteredFiles"; }
 
   rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
@@ -136,14 +138,15 @@ class RocksScrubber::MeteredFiles final : public rocksdb::FileSystemWrapper {
     if (!status.ok()) return status;
     status = target()->NewRandomAccessFile(name, direct, &file, debug);
     if (!status.ok()) status = target()->NewRandomAccessFile(name, options, &file, debug);
-    if (status.ok())
-      *result = std::make_unique<MeteredFile>(std::move(file), name, size, scrubber_);
+    if (status.ok()) *result = std::make_unique<MeteredFile>(std::move(file), name, size, meter_);
     return status;
   }
 
  private:
-  RocksScrubber& scrubber_;
+  const ReadMeter meter_;
 };
+
+}  // namespace
 
 RocksScrubber::~RocksScrubber() {
   {
@@ -164,6 +167,21 @@ ScrubStep RocksScrubber::Step(std::size_t max_bytes) {
   changed_.wait(lock, [this] { return !is_in_step_; });
   if (step_.ends_pass) pass_.join();
   return step_;
+}
+
+absl::Status RocksScrubber::VerifyFile(const std::string& name,
+                                       const std::atomic<bool>* is_stopping) {
+  std::unique_ptr<rocksdb::FSRandomAccessFile> cached;
+  if (files_->NewRandomAccessFile(db_.GetName() + "/" + name, {}, &cached, nullptr).ok())
+    cached->InvalidateCache(0, 0).PermitUncheckedError();
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(std::make_shared<MeteredFiles>(
+      files_,
+      [is_stopping](std::size_t /*bytes*/) { return is_stopping == nullptr || !*is_stopping; }));
+  if (!name.ends_with(".sst")) return CheckManifest(*env);
+  std::vector<rocksdb::LiveFileMetaData> live;
+  db_.GetLiveFilesMetaData(&live);
+  const auto file = std::ranges::find(live, "/" + name, &rocksdb::LiveFileMetaData::name);
+  return file == live.end() ? absl::OkStatus() : CheckTable(*env, file->name, file->size);
 }
 
 void RocksScrubber::EndStepAndWait(std::unique_lock<std::mutex>& lock) {
@@ -188,8 +206,8 @@ bool RocksScrubber::Report(absl::Status found) {
 
 void RocksScrubber::RunPass() {
   pthread_setname_np(pthread_self(), "state-scrubber");
-  const std::unique_ptr<rocksdb::Env> env =
-      rocksdb::NewCompositeEnv(std::make_shared<MeteredFiles>(*this));
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(
+      std::make_shared<MeteredFiles>(files_, [this](std::size_t bytes) { return Spend(bytes); }));
   if (!Report(CheckManifest(*env))) return;
   std::vector<rocksdb::LiveFileMetaData> files;
   db_.GetLiveFilesMetaData(&files);

@@ -7,6 +7,7 @@
 // Errors: `ScrubStep::damage` is DataLoss for damage; another code means that a file could not be checked.
 // Threads: one caller at a time, beside the database's readers and writer.
 #pragma once
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
@@ -37,11 +38,11 @@ class RocksScrubber {
 
   // Blocks until about `max_bytes` are verified, damage is found or the pass ends.
   ScrubStep Step(std::size_t max_bytes);
+  // Verifies one file at once, on the calling thread, and drops it from the page cache. OK also if it is no longer in use.
+  // `is_stopping` may be nullptr.
+  absl::Status VerifyFile(const std::string& name, const std::atomic<bool>* is_stopping);
 
  private:
-  class MeteredFile;
-  class MeteredFiles;
-
   // These run on the thread of the pass.
   void RunPass();
   absl::Status CheckManifest(rocksdb::Env& env);

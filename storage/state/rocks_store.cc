@@ -216,15 +216,24 @@ std::vector<StoreEvent> RocksStore::TakeEvents() {
 
 RocksStore::Health RocksStore::health() const {
   Health health;
+  absl::Status suspicion;
   {
     const std::shared_lock<std::shared_mutex> reading(database_mutex_);
     health.read_error = database_->read_watch().error();
+    suspicion = database_->suspicions().error();
     health.compaction_error = database_->compaction_error();
+    health.indexes = database_->index_memory();
   }
   const std::lock_guard<std::mutex> lock(events_mutex_);
   if (!health.read_error.ok()) health.unreadable = unreadable_;
+  health.read_error.Update(suspicion);
   health.set_aside_count = set_aside_count_;
   return health;
+}
+
+void RocksStore::SetConfirmationTime(Duration time) {
+  const std::shared_lock<std::shared_mutex> reading(database_mutex_);
+  database_->suspicions().SetConfirmationTime(time);
 }
 
 // A permission to rebuild rests on the former ranges.
@@ -237,6 +246,7 @@ void RocksStore::SetUnreadable(std::shared_ptr<const LostRanges> unreadable) {
 void RocksStore::CheckReads() {
   constexpr int kPagesBetweenChecks = 64;
   const std::lock_guard<std::mutex> maintenance(maintenance_mutex_);
+  database_->RecheckSuspicions();
   ReadWatch& watch = database_->read_watch();
   if (watch.RepeatFailedReads()) SetUnreadable(nullptr);
   if (watch.error().ok() || health().unreadable != nullptr) return;

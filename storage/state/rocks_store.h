@@ -1,7 +1,7 @@
 // storage/state/rocks_store.h — the state store's RocksDB database, rebuilt whenever it is found damaged.
 //
-// Model: RocksDB cannot forget a bad block: every compaction over it fails and stops all writes. So after a read, a compaction
-//   or the scrub has found damage, the next `Write` or `Sync` copies all readable rows into a new database, which replaces
+// Model: RocksDB cannot forget a bad block: every compaction over it fails and stops all writes. So once damage is
+//   confirmed (rocks_suspicions.h), the next `Write` or `Sync` copies all readable rows into a new database, which replaces
 //   the old one (rocks_directory.h). Reads continue meanwhile. The key ranges that could not be copied are *lost*: a read that
 //   touches one fails with DataLoss, also after a restart, until range deletes have covered it. A put does not.
 //   A read error is no damage, and by itself causes no rebuild. If it lasts, the owner names the keys that it still needs,
@@ -73,13 +73,16 @@ class RocksStore final : public Kv {
   std::vector<StoreEvent> TakeEvents();
 
   struct Health {
-    absl::Status read_error;
+    absl::Status read_error;  // also for a suspect file
     absl::Status compaction_error;
     std::shared_ptr<const LostRanges> unreadable;  // nullptr: not known, or no read fails
     std::uint64_t set_aside_count = 0;
+    IndexMemory indexes;
   };
   Health health() const;
-  // Repeats the reads that have failed. If they still do, it scans the whole store once, to find what is unreadable.
+  // For how long wrong reads must last to be damage. Call it again after a rebuild, which resets it to 0.
+  void SetConfirmationTime(Duration time);
+  // Repeats the reads that have failed or were wrong. If they still fail, it scans the whole store once, to find what is unreadable.
   void CheckReads();
   // Lets the next write or sync rebuild the store without its unreadable rows, unless one of them is in `needed`. It holds
   // for one attempt.

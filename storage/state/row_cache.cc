@@ -22,6 +22,11 @@ RowCache::RowCache(std::size_t max_bytes)
       index_(1 + max_bytes / kBytesPerIndexShard),
       summaries_(max_bytes / 3 * 2) {}
 
+void RowCache::SetMaxBytes(std::size_t max_bytes) {
+  max_bytes_ = max_bytes;
+  summaries_.SetMaxBytes(max_bytes / 3 * 2);
+}
+
 // A lookup misses the processor's caches three times in a row: index, header, value. Each step runs for all keys at once, so
 // that their misses overlap.
 std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_view> keys,

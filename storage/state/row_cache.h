@@ -36,6 +36,8 @@ class RowCache {
   void SetSummarizer(Summarizer summarizer) { summarizer_ = std::move(summarizer); }
   const Summarizer& summarizer() const { return summarizer_; }
   std::size_t max_bytes() const { return max_bytes_; }
+  // A cache that is now too large shrinks as rows are added.
+  void SetMaxBytes(std::size_t max_bytes);
   // Whether it can take more rows, or summaries, without dropping others of their kind.
   bool HasSpaceFor(ReadNeed need) const;
   // The newest write layer from which a row has been evicted; 0 if there is none.
@@ -85,7 +87,7 @@ class RowCache {
   std::size_t EvictOldestChunk(std::size_t max_kept_bytes);
   void Summarize(const PackedRow& row);
 
-  const std::size_t max_bytes_;
+  std::size_t max_bytes_;
   RowIndex index_;
   SummaryCache summaries_;
   Summarizer summarizer_;

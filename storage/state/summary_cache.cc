@@ -51,9 +51,9 @@ void SummaryCache::Bucket::Remove(std::size_t at, std::size_t size) {
   used = static_cast<std::uint16_t>(used - size);
 }
 
-SummaryCache::SummaryCache(std::size_t max_bytes)
-    : shards_(1 + max_bytes / kShardBytes),
-      max_buckets_(max_bytes / shards_.size() / sizeof(Bucket)) {}
+SummaryCache::SummaryCache(std::size_t max_bytes) : shards_(1 + max_bytes / kShardBytes) {
+  SetMaxBytes(max_bytes);
+}
 
 std::size_t SummaryCache::ShardOf(std::uint64_t hash) const {
   return (hash >> 32) * shards_.size() >> 32;
@@ -95,7 +95,10 @@ void SummaryCache::Put(std::string_view key, std::optional<std::string_view> sum
   const std::size_t buckets = shard.buckets.size();
   // Shards fill evenly, so with one threshold they would all grow at once.
   const std::size_t percent = kGrowAtPercent - ShardOf(hash) % 12;
-  if (100 * shard.used >= percent * buckets * sizeof(Bucket) && buckets < max_buckets_) Grow(shard);
+  if (100 * shard.used >= percent * buckets * sizeof(Bucket) && buckets < max_buckets_)
+    Resize(shard, std::min(max_buckets_, 1 + buckets + buckets / 2));
+  // With a margin, because the limit changes a little with each flush.
+  if (buckets > max_buckets_ + max_buckets_ / 16) Resize(shard, max_buckets_);
   Append(shard, hash, key, *summary);
 }
 
@@ -118,18 +121,17 @@ void SummaryCache::Append(Shard& shard, std::uint64_t hash, std::string_view key
   shard.dropped += dropped;
 }
 
-void SummaryCache::Grow(Shard& shard) {
-  const std::size_t before = shard.buckets.size();
-  Shard larger{.buckets = std::vector<Bucket>(std::min(max_buckets_, 1 + before + before / 2))};
+void SummaryCache::Resize(Shard& shard, std::size_t buckets) {
+  Shard resized{.buckets = std::vector<Bucket>(buckets)};
   for (const Bucket& bucket : shard.buckets) {
     for (std::size_t at = 0; at < bucket.used;) {
       const SummaryEntry entry = EntryAt(bucket.entries(), at);
-      Append(larger, SummaryHashOf(entry.key), entry.key, entry.summary);
+      Append(resized, SummaryHashOf(entry.key), entry.key, entry.summary);
       at += entry.size();
     }
   }
-  buckets_ += larger.buckets.size() - before;
-  shard = std::move(larger);
+  buckets_ = buckets_ - shard.buckets.size() + buckets;
+  shard = std::move(resized);
 }
 
 void SummaryCache::EraseIf(std::size_t shard_index,
@@ -153,7 +155,7 @@ void SummaryCache::EraseIf(std::size_t shard_index,
 // Shards fill evenly, so one stands for all. Entries of some sizes overflow a bucket long before they fill it.
 bool SummaryCache::IsFull() const {
   const Shard& shard = shards_.front();
-  return shard.buckets.size() == max_buckets_ &&
+  return shard.buckets.size() >= max_buckets_ &&
          100 * (shard.used + shard.dropped) >= kFullAtPercent * max_buckets_ * sizeof(Bucket);
 }
 

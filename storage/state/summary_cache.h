@@ -21,6 +21,10 @@ class SummaryCache {
   static constexpr std::size_t kMaxEntryBytes = 255;  // of key and summary; larger ones are dropped
 
   explicit SummaryCache(std::size_t max_bytes);
+  // A shard that is now too large shrinks with its next entry.
+  void SetMaxBytes(std::size_t max_bytes) {
+    max_buckets_ = max_bytes / shards_.size() / sizeof(Bucket);
+  }
 
   // Valid until the next change.
   std::optional<std::string_view> Find(std::string_view key) const;
@@ -55,10 +59,10 @@ class SummaryCache {
   const Bucket* BucketOf(std::uint64_t hash) const;
   static void Append(Shard& shard, std::uint64_t hash, std::string_view key,
                      std::string_view summary);
-  void Grow(Shard& shard);
+  void Resize(Shard& shard, std::size_t buckets);
 
   std::vector<Shard> shards_;
-  const std::size_t max_buckets_;  // of one shard
+  std::size_t max_buckets_ = 0;  // of one shard
   std::size_t buckets_ = 0;
 };
 

@@ -304,6 +304,42 @@ TEST_F(RocksErrors, BurstsOfReadErrorsChangeNoResultAndAreNoDamage) {
   ExpectWhole();
 }
 
+TEST_F(RocksErrors, BurstsOfWrongReadsChangeNoResultAndAreNoDamage) {
+  store().SetConfirmationTime(Seconds(3600));
+  files().FailReads([reads = std::uint64_t{0}](const std::string& file, std::uint64_t) mutable {
+    return file.ends_with(".sst") && Below(Mix(7, reads++ / 3), 12) == 0 ? ErrorFiles::kZeros : 0;
+  });
+  for (std::uint64_t flush = 0; flush < 30; ++flush) {
+    ASSERT_EQ(Flush(RandomBatch(Mix(7, flush))), absl::OkStatus());
+    for (std::uint64_t read = 0; read < 10; ++read) ExpectRightOrUnavailable(Mix(flush, read));
+    while (!store().Scrub(kWholePass).ends_pass) store().CheckReads();
+  }
+  EXPECT_GT(files().failed_reads(), 100U);
+  ExpectWhole();
+}
+
+TEST_F(RocksErrors, WrongBytesAreDamageOnceTheyHaveLastedAtOnePlace) {
+  const auto break_block = [this](bool is_first) {
+    files().FailReads([is_first](const std::string& file, std::uint64_t offset) {
+      return file.ends_with(".sst") && (offset == 0) == is_first ? ErrorFiles::kZeros : 0;
+    });
+  };
+  store().SetConfirmationTime(Milliseconds(1));
+  break_block(true);
+  EXPECT_TRUE(absl::IsUnavailable(store().Get(KeyOf(0)).status()));
+  EXPECT_FALSE(store().health().read_error.ok());
+  for (const bool is_first : {false, true, false}) {
+    break_block(is_first);
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    store().CheckReads();
+  }
+  EXPECT_TRUE(store().TakeEvents().empty());
+  std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  store().CheckReads();
+  EXPECT_EQ(store().TakeEvents().at(0).kind, StoreEvent::Kind::kDamageFound);
+  EXPECT_TRUE(absl::IsDataLoss(store().Get(KeyOf(kRows - 1)).status()));
+}
+
 TEST_F(RocksErrors, AnIngestionSurvivesAnErrorAtEachOfItsReads) {
   for (std::uint64_t first = 0, failed = 1; failed > 0; ++first) {
     ASSERT_EQ(Open(), absl::OkStatus());
@@ -345,7 +381,8 @@ TEST_F(RocksErrors, ARebuildDuringWrongReadsDestroysNothing) {
   for (int count = 1; store().lost_ranges()->empty(); count *= 3) {
     ASSERT_TRUE(RowsOf(store()).value() == model()) << count;
     ASSERT_EQ(Open(), absl::OkStatus());
-    files().FailReads([this, left = count](const std::string& file, std::uint64_t) mutable {
+    // The first is the read of the filter, which RocksDB can do without.
+    files().FailReads([this, left = 1 + count](const std::string& file, std::uint64_t) mutable {
       const bool is_old =
           file.starts_with(path() + "/") && !std::filesystem::exists(path() + ".old");
       return is_old && left-- > 0 ? ErrorFiles::kZeros : 0;

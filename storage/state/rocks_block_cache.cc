@@ -1,0 +1,70 @@
+#include "storage/state/rocks_block_cache.h"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/db.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/table.h>
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+
+namespace quorate {
+namespace {
+
+// A block that is larger than its shard is never cached, and an index can have megabytes.
+constexpr int kCacheShardBits = 0;
+// Indexes and filters have the high priority, so that a scan does not evict them.
+constexpr double kHighPriorityShare = 0.9;
+
+}  // namespace
+
+class BlockCache::Events final : public rocksdb::EventListener {
+ public:
+  explicit Events(std::shared_ptr<BlockCache> cache) : cache_(std::move(cache)) {}
+
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*job*/) override {
+    cache_->Resize(*db);
+  }
+  void OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo& /*job*/) override {
+    cache_->Resize(*db);
+  }
+  void OnExternalFileIngested(rocksdb::DB* db,
+                              const rocksdb::ExternalFileIngestionInfo& /*file*/) override {
+    cache_->Resize(*db);
+  }
+
+ private:
+  const std::shared_ptr<BlockCache> cache_;
+};
+
+BlockCache::BlockCache(std::size_t data_bytes, std::size_t max_index_bytes)
+    : data_bytes_(data_bytes),
+      max_index_bytes_(max_index_bytes),
+      cache_(rocksdb::NewLRUCache(data_bytes, kCacheShardBits, /*strict_capacity_limit=*/false,
+                                  kHighPriorityShare)) {}
+
+void BlockCache::Configure(rocksdb::BlockBasedTableOptions& options) const {
+  options.block_cache = cache_;
+  options.cache_index_and_filter_blocks = true;
+}
+
+std::shared_ptr<rocksdb::EventListener> BlockCache::Listener() {
+  return std::make_shared<Events>(shared_from_this());
+}
+
+void BlockCache::Resize(rocksdb::DB& db) {
+  std::map<std::string, std::string> sums;
+  std::size_t indexes = 0;
+  std::size_t filters = 0;
+  if (!db.GetMapProperty(rocksdb::DB::Properties::kAggregatedTableProperties, &sums) ||
+      !absl::SimpleAtoi(sums["index_size"], &indexes) ||
+      !absl::SimpleAtoi(sums["filter_size"], &filters))
+    return;
+  index_bytes_ = indexes + filters;
+  cache_->SetCapacity(data_bytes_ + index_memory().cached_bytes);
+}
+
+}  // namespace quorate
