@@ -1,7 +1,7 @@
 // node/disk_watch.h — tells the engine before the disk is full, so that what is written already, votes and reads go on.
 //
-// Model: it measures the free bytes and inodes ten times a second, and engine/health/free_space.h judges them. The stores'
-//   sizes are measured once a second. While the file system hangs, the last values stay.
+// Model: it measures the free bytes and inodes of the stores' disks ten times a second, and engine/health/free_space.h judges
+//   the lowest. The stores' sizes are measured once a second. While the file system hangs, the last values stay.
 // Units: bytes. Errors: a disk that cannot be asked has enough. Threads: one, and a worker that measures.
 #pragma once
 #include <optional>
@@ -20,7 +20,7 @@ class DiskWatch {
   DiskWatch(std::string folder, std::uint64_t reserve, int wake_fd)
       : folder_(std::move(folder)),
         reserve_(reserve),
-        usage_{ReadFileSystemSpace(folder_), ReadStoreSizes(folder_)},
+        usage_{ReadNodeDisks(folder_), ReadStoreSizes(folder_)},
         worker_(wake_fd) {}
 
   MonoTime NextTimer() const { return worker_.has_completions() ? MonoTime{} : next_; }
@@ -28,7 +28,7 @@ class DiskWatch {
   const DiskLevels& levels() const { return levels_; }
   bool is_low() const { return levels_.space() != Space::kEnough; }
   std::uint64_t inode_reserve() const {
-    const ResourceUsage::Figure& total = usage_.file_system.inodes;
+    const ResourceUsage::Figure& total = usage_.disks.fullest.inodes;
     return total ? InodeReserve(*total) : 0;
   }
   // What has changed, if anything.
@@ -36,8 +36,8 @@ class DiskWatch {
     worker_.RunCompletions();
     if (next_ <= now) StartMeasuring(now);
     const DiskSpace before = levels_.input();
-    levels_ = JudgeDisk(levels_, {usage_.file_system.free, reserve_},
-                        {usage_.file_system.free_inodes, inode_reserve()});
+    levels_ = JudgeDisk(levels_, {usage_.disks.fullest.free, reserve_},
+                        {usage_.disks.fullest.free_inodes, inode_reserve()});
     if (levels_.input() == before) return std::nullopt;
     return levels_.input();
   }
@@ -46,7 +46,7 @@ class DiskWatch {
   void StartMeasuring(MonoTime now) {
     next_ = now + Milliseconds(100);
     worker_.Post("space", [directory = folder_, usage = &usage_] {
-      return [usage, space = ReadFileSystemSpace(directory)] { usage->file_system = space; };
+      return [usage, space = ReadNodeDisks(directory)] { usage->disks = space; };
     });
     if (now < measure_stores_at_) return;
     measure_stores_at_ = now + Seconds(1);

@@ -12,6 +12,7 @@
 #include "net/api/call.h"
 #include "node/histogram.h"
 #include "node/monitor/resources.h"
+#include "storage/state/rocks_block_cache.h"
 
 namespace quorate {
 
@@ -45,6 +46,8 @@ struct Gauges {
   DiskUsage disk = {};
   std::uint64_t disk_reserve_bytes = 0;
   std::uint64_t disk_reserve_inodes = 0;
+  IndexMemory state_indexes = {};
+  std::uint64_t fallback_limit_bytes = 0;
   std::vector<ProcessFacts::Certificate> certificates = {};
 };
 

@@ -77,6 +77,22 @@ Revision EtcdRevisionOf(const Settings& settings, const NodeView& view) {
   return state && state->history() != nullptr ? state->revision : Revision();
 }
 
+std::optional<ProcessFacts::StateDisk> StateDiskOf(const Settings& settings, const DiskUsage& usage,
+                                                   const Host& host) {
+  constexpr std::uint64_t kBytesPerRow = 40;  // its prefix, its version and RocksDB's header
+  if (!usage.disks.state_free || !usage.stores.state) return std::nullopt;
+  ProcessFacts::StateDisk disk{*usage.disks.state_free, settings.disk_reserve_mb << 20,
+                               *usage.stores.state};
+  for (const auto& one : host.replica().groups()) {
+    const StateMachine* const machine = host.machine(one.first);
+    if (machine == nullptr) continue;
+    const history::State* const history = machine->history();
+    disk.live_bytes[one.first] = machine->size().bytes + machine->size().rows * kBytesPerRow +
+                                 (history != nullptr ? history->bytes : 0);
+  }
+  return disk;
+}
+
 absl::Status PinLimits(const Settings& settings, Damage damage, Journal& journal, Stores& stores) {
   absl::StatusOr<SizeLimits> pinned = PinVersion1Limits(settings.data, settings.engine.kv.sizes());
   if (absl::IsDataLoss(pinned.status()) && damage == Damage::kProven &&
@@ -411,9 +427,11 @@ std::string Node::Metrics() {
 }
 
 ProcessFacts Node::ReadFacts() const {
-  const FileSystemSpace& space = disk_.usage().file_system;
+  const FileSystemSpace& space = disk_.usage().disks.fullest;
   return {.is_open_to_anybody = settings_.is_open_to_anybody,
           .free_bytes = space.free,
+          .fullest_directory = disk_.usage().disks.fullest_directory,
+          .state_disk = StateDiskOf(settings_, disk_.usage(), host_),
           .free_inodes = space.free_inodes.value_or(0),
           .has_few_inodes = disk_.levels().has_few_inodes,
           .lacks_inodes = disk_.levels().inodes != Space::kEnough,
@@ -435,6 +453,8 @@ Gauges Node::ReadGauges() {
           .disk = disk_.usage(),
           .disk_reserve_bytes = settings_.disk_reserve_mb << 20,
           .disk_reserve_inodes = disk_.inode_reserve(),
+          .state_indexes = stores_.map_disk->health().indexes,
+          .fallback_limit_bytes = settings_.fallback_memory_mb << 20,
           .certificates = credentials_.certificates()};
 }
 
@@ -496,6 +516,7 @@ void Node::LookAtStateStore() {
   StateReadWatch::Findings reads = state_reads_.Look(host_, now_.mono);
   if (reads.needs_flush) flusher_.Request();
   set_aside_.Look(host_, now_.mono);
+  ShareCacheWithIndexes(settings_, stores_);
   if (reads.faults.read_error.empty())
     reads.faults.read_error = std::string(set_aside_.obstacle().message());
   host_.OnStoreFaults(now_, std::move(reads.faults));

@@ -11,6 +11,14 @@ namespace {
 // A rebuild is costly even if it loses nothing, so a short fault does not get one.
 Duration WaitBeforeRebuild(const Options& options) { return options.election_timeout_max * 8; }
 
+// A state that peers can replace costs only a snapshot, and the node pauses its work meanwhile.
+Duration ConfirmationTime(const Settings& settings, const Replica& replica) {
+  const bool has_peers = std::ranges::all_of(replica.groups(), [&replica](const auto& one) {
+    return one.second.configuration().HasVoterBesides(replica.self());
+  });
+  return has_peers ? settings.damage_confirm / 5 : settings.damage_confirm;
+}
+
 // Whether usable or not.
 std::vector<MapSpace> SpacesInUse(const Host& host) {
   std::vector<MapSpace> spaces;
@@ -45,6 +53,7 @@ StateReadWatch::StateReadWatch(const Settings& settings, Stores& stores, Journal
 
 StateReadWatch::Findings StateReadWatch::Look(const Host& host, MonoTime now) {
   worker_.RunCompletions();
+  stores_.map_disk->SetConfirmationTime(ConfirmationTime(settings_, host.replica()));
   const RocksStore::Health health = stores_.map_disk->health();
   LogChanges(health, now);
   Findings findings;

@@ -1,4 +1,4 @@
-// node/state_read_watch.h — follows the read errors and failed compactions of the state store.
+// node/state_read_watch.h — follows the read errors, wrong reads and failed compactions of the state store.
 //
 // Model: while reads fail, the store repeats them in the background and finds the unreadable key ranges. The host is told
 //   which states they hit, and decides whether to give those up (engine/host/fault_handler.h). Only then may the store be

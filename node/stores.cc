@@ -26,6 +26,10 @@ constexpr const char* kRestored = "/RESTORED";
 // A flush has a batch for each pinned view since the last one. Small ones share a file.
 constexpr std::size_t kMinSstBytes = std::size_t{1} << 20;
 
+// The blocks that ranges are read from get an eighth of `cache_mb`, and indexes up to five eighths. The rest is for single rows.
+std::size_t BlockCacheBytes(const Settings& settings) { return (settings.cache_mb << 20) / 8; }
+std::size_t MaxIndexBytes(const Settings& settings) { return 5 * BlockCacheBytes(settings); }
+
 absl::Status Init(const Settings& settings, bool is_newcomer) {
   const std::string& data = settings.data;
   std::error_code error;
@@ -86,7 +90,9 @@ bool FitsLogExceptForLostStates(const LogStore& log, MapStore& map, const KvLimi
 MapCheck CheckMap(const Settings& settings, const LogStore& log) {
   const absl::StatusOr<UntouchedMap> files =
       OpenUntouched(settings.data, RocksDirectory(settings.data + "/map").current(),
-                    {.max_open_files = BudgetDescriptors().state_files});
+                    {.cache_bytes = BlockCacheBytes(settings),
+                     .max_index_bytes = MaxIndexBytes(settings),
+                     .max_open_files = BudgetDescriptors().state_files});
   if (!files.ok()) return {files.status()};
   absl::StatusOr<MapStore> map = MapStore::Open(*files->kv, IdentityOf(settings));
   if (!map.ok()) return {In(settings.data + "/map", map.status())};
@@ -112,10 +118,9 @@ bool HasOtherVotersEverywhere(const Recovered& log) {
 
 absl::Status OpenMap(const Settings& settings, Stores& stores) {
   const std::string& data = settings.data;
-  // Most of it for single rows, some for the blocks that ranges are read from.
-  const std::size_t cache = settings.cache_mb << 20;
   absl::StatusOr<std::unique_ptr<RocksStore>> map =
-      RocksStore::Open(data + "/map", {.cache_bytes = cache / 8,
+      RocksStore::Open(data + "/map", {.cache_bytes = BlockCacheBytes(settings),
+                                       .max_index_bytes = MaxIndexBytes(settings),
                                        .compression = settings.map_compression,
                                        .max_open_files = BudgetDescriptors().state_files,
                                        .min_file_bytes = kMinSstBytes,
@@ -125,7 +130,7 @@ absl::Status OpenMap(const Settings& settings, Stores& stores) {
   // The first start creates the state store, and log compaction relies on it.
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
-  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
+  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, 7 * BlockCacheBytes(settings));
   const auto clock = [] { return ReadClocks().mono; };
   stores.map_kv->read_ahead().SetClock(clock);
   stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, clock);
@@ -261,6 +266,11 @@ absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
   return OpenUntouched(
       data, RocksDirectory(data + "/map").current(),
       {.max_open_files = BudgetDescriptors().state_files, .media_errors = MediaErrors::kAreDamage});
+}
+
+void ShareCacheWithIndexes(const Settings& settings, Stores& stores) {
+  stores.map_kv->cache().SetMaxBytes(7 * BlockCacheBytes(settings) -
+                                     stores.map_disk->health().indexes.cached_bytes);
 }
 
 absl::Status CheckNotRefused(const std::string& data) {

@@ -48,6 +48,8 @@ absl::Status CheckDataDirectory(const Settings& settings);
 // false to end them. Lost states are taken back from a store that was set aside, as far as it can be read.
 absl::StatusOr<Stores> OpenStores(const Settings& settings, Damage damage,
                                   const std::function<bool(const absl::Status&)>& wait);
+// Gives the row cache what the indexes of the state store leave of `cache_mb`. They change with its files.
+void ShareCacheWithIndexes(const Settings& settings, Stores& stores);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);
 absl::Status CheckNotRefused(const std::string& data);

@@ -1,6 +1,7 @@
 // engine/api/alarm.h — an alarm as operators see it. engine/health/alarms.cc has the table of all alarms.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -51,8 +52,17 @@ struct ProcessFacts {
     std::string end_text;  // the date
   };
 
+  struct StateDisk {
+    std::uint64_t free_bytes = 0;
+    std::uint64_t reserve_bytes = 0;
+    std::uint64_t stored_bytes = 0;                    // in the files of the state store
+    std::map<GroupId, std::uint64_t> live_bytes = {};  // uncompressed, with histories
+  };
+
   bool is_open_to_anybody = false;
-  std::optional<std::uint64_t> free_bytes = {};
+  std::optional<std::uint64_t> free_bytes = {};  // on the fullest of the node's disks
+  std::string fullest_directory = {};            // on that disk; empty: the node has only one
+  std::optional<StateDisk> state_disk = {};
   std::uint64_t free_inodes = 0;
   bool has_few_inodes = false;
   bool lacks_inodes = false;                   // so few that writes are refused

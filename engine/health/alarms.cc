@@ -21,6 +21,9 @@ struct Observed {
 
 using AlarmCases = std::vector<AlarmCase>;
 
+// If a smaller one does not fit, `disk_low` says all that there is to say.
+constexpr std::uint64_t kMinReportedSnapshotBytes = std::uint64_t{1} << 20;
+
 AlarmCases OnNode(bool is_active, std::string detail = {}) {
   return is_active ? AlarmCases{{.detail = std::move(detail)}} : AlarmCases();
 }
@@ -49,8 +52,35 @@ AlarmCases FindLowDisk(const Observed& seen) {
   constexpr std::uint64_t kBytesForStart = std::uint64_t{8} << 20;
   if (seen.replica.space() == Space::kEnough) return {};
   const bool is_full = seen.process.free_bytes.value_or(kBytesForStart) < kBytesForStart;
-  return {{.detail = seen.process.lacks_inodes ? "too few inodes are free" : "",
-           .effects = is_full ? kBlocksRestart : kOnlyWarns}};
+  const std::string& directory = seen.process.fullest_directory;
+  std::string detail = directory.empty() ? "" : "the fullest disk is that of " + directory;
+  if (seen.process.lacks_inodes) detail = "too few inodes are free";
+  return {{.detail = std::move(detail), .effects = is_full ? kBlocksRestart : kOnlyWarns}};
+}
+
+// A node receives a snapshot beside its old copy of the namespace, until half of the reserve is left.
+AlarmCases FindSnapshotsWithoutSpace(const Observed& seen) {
+  if (!seen.process.state_disk) return {};
+  const ProcessFacts::StateDisk& disk = *seen.process.state_disk;
+  const std::uint64_t usable = disk.free_bytes - std::min(disk.free_bytes, disk.reserve_bytes / 2);
+  std::uint64_t all_live_bytes = 1;
+  for (const auto& one : disk.live_bytes) all_live_bytes += one.second;
+  // Compression shrinks a copy. The files also hold garbage, which a copy does not.
+  const std::uint64_t percent =
+      std::min<std::uint64_t>(disk.stored_bytes * 100 / all_live_bytes + 1, 110);
+  AlarmCases cases;
+  for (const auto& [group, live_bytes] : disk.live_bytes) {
+    const Raft* const raft = seen.replica.group(group);
+    const std::uint64_t needed = live_bytes / 100 * percent;
+    // A transfer in flight already occupies a part of the space that it needs.
+    if (needed <= usable || needed < kMinReportedSnapshotBytes || raft == nullptr ||
+        raft->incoming() || !raft->configuration().HasVoterBesides(seen.replica.self()))
+      continue;
+    cases.push_back({.group = group,
+                     .detail = absl::StrCat("a snapshot needs about ", needed >> 20, " MiB, and ",
+                                            usable >> 20, " MiB are available")});
+  }
+  return cases;
 }
 
 AlarmCases FindUnverifiedClock(const Observed& seen) {
@@ -412,6 +442,9 @@ constexpr AlarmRow kAlarmRows[] = {
     {"writes_may_be_missing", kOnlyWarns, FindDoubtedWrites,
      "old copies of disks may have undone acknowledged writes; check the data and the holders of "
      "locks"},
+
+    {"snapshot_space_low", kBlocksRestart, FindSnapshotsWithoutSpace,
+     "enlarge the disk of DATA/map or delete keys: this node could not catch up from a snapshot"},
 };
 
 }  // namespace

@@ -3,7 +3,7 @@
 // Model: it watches every step of a replica and changes nothing. The host owns it, so the simulator checks the same
 //   alarms that an operator sees.
 // Time: it has no timer. A node steps at least once a second, so an alarm is late by at most that.
-// Source: docs/operate/operations.md.
+// Source: docs/operate/monitoring.md.
 #pragma once
 #include <optional>
 #include <vector>

@@ -71,7 +71,7 @@ void WriteEtcdSizes(const NodeContext& node, const Gauges& gauges, Page& page) {
     const auto limit_to = [&limit](std::uint64_t most) {
       limit = std::min(limit.value_or(most), most);
     };
-    if (const ResourceUsage::Figure free = gauges.disk.file_system.free)
+    if (const ResourceUsage::Figure free = gauges.disk.disks.fullest.free)
       limit_to(bytes + *free - std::min(*free, gauges.disk_reserve_bytes));
     if (quota.bytes != 0) limit_to(quota.bytes);
     if (quota.rows != 0 && state->size.rows != 0) {

@@ -16,20 +16,27 @@ void WriteResourceMetrics(const Gauges& gauges, Page& page) {
     page.Begin(name, "gauge", help);
     if (value) page.Add("", *value);
   };
-  gauge("disk_size_bytes", disk.file_system.size, "Size of the file system of the data directory.");
-  gauge("disk_free_bytes", disk.file_system.free,
+  gauge("disk_size_bytes", disk.disks.fullest.size,
+        "Size of the file system of the data directory. If the stores are on several, it is the "
+        "one with the least free space.");
+  gauge("disk_free_bytes", disk.disks.fullest.free,
         "Space on that file system that is available to the node.");
   gauge("disk_reserve_bytes", gauges.disk_reserve_bytes,
         "The disk_reserve_mb setting. With less free space, writes are rejected with NOSPACE.");
-  gauge("disk_inodes", disk.file_system.inodes,
+  gauge("disk_inodes", disk.disks.fullest.inodes,
         "Inodes of that file system. Absent if it has no fixed number.");
-  gauge("disk_free_inodes", disk.file_system.free_inodes,
+  gauge("disk_free_inodes", disk.disks.fullest.free_inodes,
         "Inodes that are available to the node. Each file needs one.");
   gauge("disk_reserve_inodes", gauges.disk_reserve_inodes,
         "With fewer free inodes, writes are rejected with NOSPACE, unless disk_reserve_mb is 0.");
   page.Begin("disk_used_bytes", "gauge", "Disk space used by the log store and the state store.");
   if (disk.stores.log) page.Add(Label("store", "log"), *disk.stores.log);
   if (disk.stores.state) page.Add(Label("store", "state"), *disk.stores.state);
+  gauge("state_index_bytes", gauges.state_indexes.total_bytes,
+        "Size of the indexes and filters of the state store's files.");
+  gauge("state_index_cache_bytes", gauges.state_indexes.cached_bytes,
+        "The part of cache_mb that they get. If it is less than their size, uncached reads slow "
+        "down.");
   gauge("memory_resident_bytes", usage.resident, "Resident memory (RSS) of the process.");
   gauge("memory_limit_bytes", usage.memory_limit,
         "Memory limit of the process's control group, or else the machine's memory.");
@@ -69,7 +76,7 @@ void WriteTransferMetrics(const TransferWatch& transfers, Page& page) {
   for (const auto& [label, counts] : directions) page.Add(label, counts.bytes);
 }
 
-void WriteLateMetrics(const NodeContext& node, Page& page) {
+void WriteLateMetrics(const NodeContext& node, const Gauges& gauges, Page& page) {
   std::vector<std::pair<std::string, LateSummary>> used;
   for (const auto& [group, name] : node.view.Namespaces()) {
     LateSummary late = node.view.LateOf(group);
@@ -106,7 +113,7 @@ void WriteLateMetrics(const NodeContext& node, Page& page) {
   for (const auto& [label, late] : used) page.Add(label, late.list_bytes);
   page.Begin("fallback_limit_bytes", "gauge",
              "Limit on the memory of fallback writes, in all namespaces together.");
-  page.Add("", node.settings.fallback_memory_mb << 20);
+  page.Add("", gauges.fallback_limit_bytes);
 }
 
 }  // namespace
@@ -118,7 +125,7 @@ void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, const 
   WriteResourceMetrics(gauges, page);
   WriteLoopMetrics(monitor.loop(), page);
   WriteTransferMetrics(monitor.transfers(), page);
-  WriteLateMetrics(node, page);
+  WriteLateMetrics(node, gauges, page);
   page.Begin("ready", "gauge", "1 if /readyz returns 200.");
   page.Add("", IsReady(node) ? 1 : 0);
   page.Begin("namespace_ready", "gauge",

@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstring>
 #include <ctime>
 #include <fstream>
+#include <set>
 
 // Null unless the program is linked with jemalloc.
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
@@ -55,6 +57,18 @@ std::uint64_t BytesOfPages(std::uint64_t pages) {
   return pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
+FileSystemSpace ReadFileSystemSpace(const std::string& directory) {
+  struct statvfs disk = {};
+  if (statvfs(directory.c_str(), &disk) != 0) return {};
+  FileSystemSpace space{.size = std::uint64_t{disk.f_blocks} * disk.f_frsize,
+                        .free = std::uint64_t{disk.f_bavail} * disk.f_frsize};
+  // Without a fixed number, a file system reports a total of 0, or more free inodes than it has.
+  if (disk.f_files == 0 || disk.f_favail > disk.f_files) return space;
+  space.inodes = disk.f_files;
+  space.free_inodes = disk.f_favail;
+  return space;
+}
+
 }  // namespace
 
 // A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. Ancestors' limits apply too.
@@ -97,16 +111,28 @@ std::uint64_t ReadMachineMemory() {
   return BytesOfPages(static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)));
 }
 
-FileSystemSpace ReadFileSystemSpace(const std::string& data_directory) {
-  struct statvfs disk = {};
-  if (statvfs(data_directory.c_str(), &disk) != 0) return {};
-  FileSystemSpace space{.size = std::uint64_t{disk.f_blocks} * disk.f_frsize,
-                        .free = std::uint64_t{disk.f_bavail} * disk.f_frsize};
-  // Without a fixed number, a file system reports a total of 0, or more free inodes than it has.
-  if (disk.f_files == 0 || disk.f_favail > disk.f_files) return space;
-  space.inodes = disk.f_files;
-  space.free_inodes = disk.f_favail;
-  return space;
+NodeDisks ReadNodeDisks(const std::string& data_directory) {
+  NodeDisks disks;
+  std::set<dev_t> devices;
+  FileSystemSpace& fullest = disks.fullest;
+  for (const char* const name : {"DATA", "DATA/log", "DATA/map"}) {
+    const std::string path = data_directory + (name + std::strlen("DATA"));
+    struct stat directory = {};
+    if (stat(path.c_str(), &directory) == 0) devices.insert(directory.st_dev);
+    const FileSystemSpace space = ReadFileSystemSpace(path);
+    disks.state_free = space.free;
+    if (space.free && (!fullest.free || *space.free < *fullest.free)) {
+      fullest.size = space.size;
+      fullest.free = space.free;
+      disks.fullest_directory = name;
+    }
+    if (space.free_inodes && (!fullest.free_inodes || *space.free_inodes < *fullest.free_inodes)) {
+      fullest.inodes = space.inodes;
+      fullest.free_inodes = space.free_inodes;
+    }
+  }
+  if (devices.size() < 2) disks.fullest_directory = "";
+  return disks;
 }
 
 StoreSizes ReadStoreSizes(const std::string& data_directory) {

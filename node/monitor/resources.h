@@ -31,17 +31,24 @@ struct FileSystemSpace {
   ResourceUsage::Figure inodes = {};
   ResourceUsage::Figure free_inodes = {};
 };
+// Either store may be on a disk of its own.
+struct NodeDisks {
+  FileSystemSpace
+      fullest;  // the bytes of the disk with the fewest free ones, and likewise the inodes
+  const char* fullest_directory = "";  // on that disk; empty: there is only one
+  ResourceUsage::Figure state_free = {};
+};
 struct StoreSizes {
   ResourceUsage::Figure log;
   ResourceUsage::Figure state;
 };
 struct DiskUsage {
-  FileSystemSpace file_system;  // that holds the data directory
+  NodeDisks disks;
   StoreSizes stores;
 };
 
 // These hang if the file system does, so the event loop must not call them.
-FileSystemSpace ReadFileSystemSpace(const std::string& data_directory);
+NodeDisks ReadNodeDisks(const std::string& data_directory);
 StoreSizes ReadStoreSizes(const std::string& data_directory);
 
 // These read no directory, so they are cheap.

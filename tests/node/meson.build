@@ -82,6 +82,7 @@ python_tests = {
   'no_quorum_test': [quorate, quorate_node],
   'old_disk_test': [quorate, quorate_node],
   'partition_space_test': [quorate_node],
+  'repair_cost_test': [quorate, quorate_node, faulty_disk],
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'salvage_test': [quorate_node],
@@ -130,6 +131,7 @@ one_case = {
   'late_writes_test': 'LateWritesTest.test_both_kinds_are_applied_or_listed_after_a_kill',
   'rebuild_test': 'RebuildTest.test_different_keys_of_compacted_logs',
   'reclaim_test': 'ReclaimTest.test_drop',
+  'repair_cost_test': 'RepairCostTest.test_a_snapshot_that_does_not_fit_is_announced_and_dropped',
   'repair_test': 'RepairTest.test_a_deleted_store_raises_the_alarm_until_it_is_rebuilt',
   'scripts_cluster_test': 'ScriptsTest.test_scripts_are_atomic_and_run_once_through_a_leader_kill',
   'shared_faults_test': 'SharedFaultsTest.test_slow_disks_on_all_nodes_keep_the_leaders',
@@ -197,7 +199,7 @@ endforeach
 test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 750, 'priority': 1})
 
 # The gate runs a sample that changes with the commit, and `tools/dev test --full disk-faults` every case.
-sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk]
+sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk, '--cli', quorate]
 test('disk_fault_sample_test', isolated, args: [sweep, '--sample', '12'], kwargs: real_nodes + {'suite': 'node-case'})
 test('disk_fault_sweep_test', isolated, args: [sweep, '--jobs', '10'], kwargs: real_nodes + {'suite': 'disk-faults', 'timeout': 10800})
 
