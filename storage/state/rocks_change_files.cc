@@ -133,17 +133,22 @@ bool IsInOneRun(std::string_view first, std::string_view last) {
   return !run.empty() && last.starts_with(run);
 }
 
+bool IsWholeSpace(const std::string& from, const std::string& to) {
+  return !from.empty() && SpacePrefixOf(from + '\0') == from && to == AfterPrefix(from);
+}
+
 bool HasKeysIn(const LiveFile& file, std::string_view first, std::string_view last) {
   return file.smallestkey <= last && file.largestkey >= first;
 }
 
-// RocksDB deletes the files within the range from every level but 0. Above the last level, such a file may hold a part of the
-// range delete, and rows under it would reappear. A running compaction may produce one.
+// RocksDB deletes the files within the range from every level but 0. Above the last level, a file that is as new as the range
+// delete may hold a part of it, and rows under it would reappear. A running compaction may produce one.
 bool MayDeleteFiles(const std::vector<LiveFile>& files, const std::string& from,
-                    const std::string& to, int last_level) {
+                    const std::string& to, int last_level, std::uint64_t former_sequence) {
   return std::ranges::none_of(files, [&](const LiveFile& file) {
     const bool is_within = file.smallestkey >= from && file.largestkey < to;
-    return (is_within && file.level != 0 && file.level != last_level) ||
+    return (is_within && file.level != 0 && file.level != last_level &&
+            file.largest_seqno > former_sequence) ||
            (file.being_compacted && HasKeysIn(file, from, to));
   });
 }
@@ -226,32 +231,44 @@ std::optional<KvDeleteRange> FindUntidyFiles(rocksdb::DB& db) {
   return std::nullopt;
 }
 
-void ChangeFileDeleter::AfterWrite(const BatchView& batch) {
+void ChangeFileDeleter::AfterWrite(const BatchView& batch, std::uint64_t former_sequence) {
   for (const KvDeleteRange& range : batch.ranges) {
     const std::string table(TablePrefixOf(range.from));
-    if (IsChangeKey(table) && range.from < range.to && range.to <= AfterPrefix(table))
-      emptied_[range.from] = range.to;
+    const bool is_space = IsWholeSpace(range.from, range.to);
+    has_spaces_ = has_spaces_ || is_space;
+    if (is_space || (IsChangeKey(table) && range.from < range.to && range.to <= AfterPrefix(table)))
+      emptied_[range.from] = {range.to, former_sequence};
   }
   for (const KvRowView& row : batch.rows) {
-    if (!row.value || !IsChangeKey(row.key)) continue;
+    if (!row.value || !(has_spaces_ || IsChangeKey(row.key))) continue;
     // A space that was dropped may be filled again.
-    for (auto at = emptied_.lower_bound(std::string(TablePrefixOf(row.key)));
+    for (auto at = emptied_.lower_bound(std::string(SpacePrefixOf(row.key)));
          at != emptied_.end() && at->first <= row.key;)
-      at = row.key < at->second ? emptied_.erase(at) : std::next(at);
+      at = row.key < at->second.to ? emptied_.erase(at) : std::next(at);
   }
 }
 
+std::vector<KvDeleteRange> ChangeFileDeleter::DroppedSpaces() const {
+  std::vector<KvDeleteRange> spaces;
+  for (const auto& [from, range] : emptied_) {
+    if (IsWholeSpace(from, range.to)) spaces.push_back({from, range.to});
+  }
+  return spaces;
+}
+
 absl::Status ChangeFileDeleter::AfterSync(rocksdb::DB& db) {
-  const std::map<std::string, std::string> emptied = std::exchange(emptied_, {});
+  const std::map<std::string, Emptied> emptied = std::exchange(emptied_, {});
+  has_spaces_ = false;
   // The deletion ignores snapshots.
   if (emptied.empty() || OldestSnapshotSequence(db) < db.GetLatestSequenceNumber())
     return absl::OkStatus();
   std::vector<LiveFile> files;
   db.GetLiveFilesMetaData(&files);
-  for (const auto& [from, to] : emptied) {
-    if (!MayDeleteFiles(files, from, to, db.NumberLevels() - 1)) continue;
+  for (const auto& [from, range] : emptied) {
+    if (!MayDeleteFiles(files, from, range.to, db.NumberLevels() - 1, range.former_sequence))
+      continue;
     const rocksdb::Slice begin(from);
-    const rocksdb::Slice end(to);
+    const rocksdb::Slice end(range.to);
     const rocksdb::Status deleted = rocksdb::DeleteFilesInRange(
         &db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
     if (!deleted.ok()) return StatusOf(deleted, "delete files");

@@ -221,8 +221,9 @@ absl::Status RocksKv::Apply(const BatchView& batch) {
     // It may have turned compactions on again.
     if (absl::Status room = WaitForRoomInLevel0(); !room.ok()) return room;
   }
+  const std::uint64_t former_sequence = db_->GetLatestSequenceNumber();
   absl::Status written = WriteFilesOrMemtable(batch);
-  if (written.ok() && reclaimer_ != nullptr) change_files_.AfterWrite(batch);
+  if (written.ok() && reclaimer_ != nullptr) change_files_.AfterWrite(batch, former_sequence);
   return written;
 }
 
@@ -265,14 +266,18 @@ absl::Status RocksKv::Sync() {
   options.allow_write_stall = true;
   absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
   if (!flushed.ok()) return flushed;
+  std::vector<KvDeleteRange> dropped;
   if (reclaimer_ != nullptr) {
+    dropped = change_files_.DroppedSpaces();
     if (absl::Status deleted = Note(change_files_.AfterSync(*db_)); !deleted.ok()) return deleted;
-    reclaimer_->AfterSync();
   }
   // A merge may have done its work.
   if (!compaction_error().ok() && !levels_.NeedsCompaction())
     errors_.background->SetCompactionError(absl::OkStatus());
-  return Note(levels_.AfterSync());
+  // Before the reclaimer, whose compaction would take the files that the merge needs.
+  absl::Status tuned = Note(levels_.AfterSync(dropped));
+  if (reclaimer_ != nullptr) reclaimer_->AfterSync();
+  return tuned;
 }
 
 // Earlier releases filled the levels from the first one down. With dynamic level sizes, RocksDB would move all such data one level

@@ -6,7 +6,9 @@
 #include <rocksdb/env.h>
 #include <rocksdb/metadata.h>
 
+#include <algorithm>
 #include <limits>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +16,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "storage/keys.h"
+#include "storage/state/rocks_reads.h"
 #include "storage/state/rocks_status.h"
 
 namespace quorate {
@@ -50,6 +53,70 @@ std::uint64_t NumericProperty(rocksdb::DB& db, const std::string& name) {
   std::string text;
   std::uint64_t value = 0;
   return db.GetProperty(name, &text) && absl::SimpleAtoi(text, &value) ? value : 0;
+}
+
+// For each range, how many of the newest files of level 0 it takes to include all of its rows in that level.
+std::vector<std::size_t> DepthsInLevel0(rocksdb::DB& db,
+                                        const std::vector<rocksdb::SstFileMetaData>& files,
+                                        const std::vector<KvDeleteRange>& ranges) {
+  std::vector<std::size_t> depths(ranges.size());
+  for (std::size_t depth = 1; depth <= files.size(); ++depth) {
+    rocksdb::ReadOptions options;
+    options.ignore_range_deletions = true;
+    options.fill_cache = false;
+    SkipFiles(
+        db,
+        [&](const rocksdb::LiveFileMetaData& file) { return file.name != files[depth - 1].name; },
+        options);
+    const std::unique_ptr<rocksdb::Iterator> row(db.NewIterator(options));
+    for (std::size_t i = 0; i < ranges.size(); ++i) {
+      row->Seek(ranges[i].from);
+      if (row->Valid() && row->key().ToStringView() < ranges[i].to) depths[i] = depth;
+    }
+  }
+  return depths;
+}
+
+std::uint64_t BytesInLevel0(rocksdb::DB& db, const rocksdb::ColumnFamilyMetaData& stored,
+                            const KvDeleteRange& range) {
+  std::uint64_t bytes = ApproximateBytes(db, range.from, range.to);
+  for (std::size_t level = 1; level < stored.levels.size(); ++level) {
+    for (const rocksdb::SstFileMetaData& file : stored.levels[level].files) {
+      if (file.smallestkey < range.to && file.largestkey >= range.from)
+        bytes -= std::min(bytes, file.size);
+    }
+  }
+  return bytes;
+}
+
+// A compaction of dropped rows would also rewrite all that their files span, for which a full disk has no space. A merge of the
+// newest files writes only the other rows in those. Chooses as many as fit, and forgets the ranges that have left level 0.
+std::vector<std::string> ChooseFilesWithDroppedRows(rocksdb::DB& db,
+                                                    const rocksdb::ColumnFamilyMetaData& stored,
+                                                    std::uint64_t free_bytes,
+                                                    std::vector<KvDeleteRange>& dropped) {
+  const std::vector<rocksdb::SstFileMetaData>& files = stored.levels.front().files;
+  const std::vector<std::size_t> depths = DepthsInLevel0(db, files, dropped);
+  std::vector<std::uint64_t> freed_at(files.size() + 1);  // by depth
+  std::vector<KvDeleteRange> remaining;
+  for (std::size_t i = 0; i < dropped.size(); ++i) {
+    if (depths[i] == 0) continue;
+    freed_at[depths[i]] += BytesInLevel0(db, stored, dropped[i]);
+    remaining.push_back(std::move(dropped[i]));
+  }
+  dropped = std::move(remaining);
+  std::vector<std::string> names;
+  std::size_t count = 0;
+  std::uint64_t read = 0;
+  std::uint64_t freed = 0;
+  for (const rocksdb::SstFileMetaData& file : files) {
+    names.push_back(file.name);
+    read += file.size;
+    freed += freed_at[names.size()];
+    if (freed_at[names.size()] > 0 && read <= freed + free_bytes / 2) count = names.size();
+  }
+  names.resize(count);
+  return names;
 }
 
 }  // namespace
@@ -104,7 +171,8 @@ bool LevelTuner::NeedsCompaction() const {
          NumericProperty(db_, rocksdb::DB::Properties::kNumRunningCompactions) > 0;
 }
 
-absl::Status LevelTuner::AfterSync() {
+absl::Status LevelTuner::AfterSync(const std::vector<KvDeleteRange>& dropped) {
+  constexpr std::size_t kMaxDroppedRanges = 256;
   // Before the files are listed, so that the list has the result of a merge that has ended.
   const bool is_merging = is_merging_;
   if (!is_merging && !merge_error_.ok()) return merge_error_;
@@ -125,10 +193,20 @@ absl::Status LevelTuner::AfterSync() {
   for (std::size_t i = 1; i < stored.levels.size(); ++i)
     sizes.levels.push_back(stored.levels[i].size);
   if (!db_.GetEnv()->GetFreeSpace(db_.GetName(), &sizes.spare).ok()) sizes.spare = 0;
+  const std::uint64_t free_bytes = sizes.spare;
   sizes.spare += stored.levels.front().size;
 
   SetShape(ChooseCompactionShape(sizes));
   names.resize(is_merging ? 0 : ChooseFilesToMerge(sizes));
+  dropped_.insert(dropped_.begin(), dropped.begin(), dropped.end());
+  if (dropped_.size() > kMaxDroppedRanges) dropped_.resize(kMaxDroppedRanges);
+  if (!dropped_.empty() && !db_.GetOptions().disable_auto_compactions) dropped_.clear();
+  // A view keeps its rows through a merge.
+  if (!dropped_.empty() && !is_merging &&
+      OldestSnapshotSequence(db_) >= db_.GetLatestSequenceNumber()) {
+    std::vector<std::string> files = ChooseFilesWithDroppedRows(db_, stored, free_bytes, dropped_);
+    if (!files.empty()) names = std::move(files);
+  }
   if (names.empty()) return absl::OkStatus();
   is_merging_ = true;
   merger_ = std::jthread([this, files = std::move(names)] {

@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "storage/kv.h"
 #include "storage/state/compaction_shape.h"
 
 namespace rocksdb {
@@ -27,7 +29,8 @@ class LevelTuner {
   LevelTuner(const LevelTuner&) = delete;
   LevelTuner& operator=(const LevelTuner&) = delete;
 
-  absl::Status AfterSync();
+  // `dropped`: key ranges that the sync has emptied.
+  absl::Status AfterSync(const std::vector<KvDeleteRange>& dropped);
   // Blocks while level 0 has too many files for one more and a compaction or merge is running, but only until one fails.
   void WaitForCompactions() const;
   // Whether level 0 takes no more files until a compaction has succeeded.
@@ -40,6 +43,7 @@ class LevelTuner {
   rocksdb::DB& db_;
   const std::size_t stagger_;
   CompactionShape shape_;
+  std::vector<KvDeleteRange> dropped_;  // whose rows may still be in level 0
   std::atomic<bool> is_merging_ = false;
   absl::Status merge_error_;  // belongs to `merger_` while `is_merging_`
   std::jthread merger_;
