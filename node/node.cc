@@ -77,12 +77,13 @@ Revision EtcdRevisionOf(const Settings& settings, const NodeView& view) {
   return state && state->history() != nullptr ? state->revision : Revision();
 }
 
-std::optional<ProcessFacts::StateDisk> StateDiskOf(const Settings& settings, const DiskUsage& usage,
+std::optional<ProcessFacts::StateDisk> StateDiskOf(const Settings& settings, const DiskWatch& watch,
                                                    const Host& host) {
   constexpr std::uint64_t kBytesPerRow = 40;  // its prefix, its version and RocksDB's header
+  const DiskUsage& usage = watch.usage();
   if (!usage.disks.state_free || !usage.stores.state) return std::nullopt;
   ProcessFacts::StateDisk disk{*usage.disks.state_free, settings.disk_reserve_mb << 20,
-                               *usage.stores.state};
+                               *usage.stores.state + watch.unsized_state_bytes()};
   for (const auto& one : host.replica().groups()) {
     const StateMachine* const machine = host.machine(one.first);
     if (machine == nullptr) continue;
@@ -317,7 +318,9 @@ void Node::Turn() {
   authenticator_.Turn();
   TakeFromStores();
   peers_.TakeAddresses();
-  if (disk_.NextTimer() <= now_.mono) {
+  if (disk_.FollowWriteBuffer(stores_.map_gaps->unsynced_bytes(),
+                              monitor_.transfers().received().active > 0) ||
+      disk_.NextTimer() <= now_.mono) {
     const bool was_low = disk_.is_low();
     if (const std::optional<DiskSpace> space = disk_.Look(now_.mono)) Feed(*space);
     if (disk_.is_low() != was_low) journal_.Say(was_low ? "disk.enough" : "disk.low");
@@ -431,7 +434,7 @@ ProcessFacts Node::ReadFacts() const {
   return {.is_open_to_anybody = settings_.is_open_to_anybody,
           .free_bytes = space.free,
           .fullest_directory = disk_.usage().disks.fullest_directory,
-          .state_disk = StateDiskOf(settings_, disk_.usage(), host_),
+          .state_disk = StateDiskOf(settings_, disk_, host_),
           .free_inodes = space.free_inodes.value_or(0),
           .has_few_inodes = disk_.levels().has_few_inodes,
           .lacks_inodes = disk_.levels().inodes != Space::kEnough,

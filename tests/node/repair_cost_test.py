@@ -6,6 +6,7 @@ usage: repair_cost_test.py QUORATE QUORATE_NODE FAULTY_DISK_LIBRARY
 import contextlib
 import pathlib
 import random
+import shutil
 import subprocess
 import sys
 import time
@@ -45,10 +46,10 @@ class RepairCostTest(unittest.TestCase):
         self.stack.callback(subprocess.run, ['umount', path], check=True)
         return path
 
-    def fill_small_disk(self, keys_by_namespace):
-        """Node 3 has a disk of 200 MiB, and each key takes 100 KB."""
-        self.mount('node3', 200)
-        cluster = self.stack.enter_context(Cluster(self.directory, PORT, **SMALL))
+    def fill_disk(self, keys_by_namespace, free_mb):
+        """Each key takes 100 KB. Node 3's disk then shrinks, until so much is left above half of its reserve."""
+        disk = self.mount('node3', 1000)
+        cluster = self.stack.enter_context(Cluster(self.directory, PORT, **SMALL, disk_reserve_mb=64))
         cluster.create(NODE)
         for namespace, keys in keys_by_namespace.items():
             with cluster.client(1) as client:
@@ -57,6 +58,9 @@ class RepairCostTest(unittest.TestCase):
                 put(client, range(keys), 100_000)
             with cluster.client(3, namespace) as client:
                 wait_until(lambda: client('DBSIZE') == keys, f'node 3 has {namespace}')
+        wait_until(lambda: metrics(cluster, 3)['disk_used_bytes{store="state"}'] < 110_000 * sum(keys_by_namespace.values()),
+                   'the compactions have ended')
+        subprocess.run(['mount', '-o', f'remount,size={(shutil.disk_usage(disk).used >> 20) + 32 + free_mb}m', disk], check=True)
         return cluster
 
     @staticmethod
@@ -69,27 +73,33 @@ class RepairCostTest(unittest.TestCase):
         cluster.start(NODE, 3)
 
     def test_a_snapshot_that_does_not_fit_is_announced_and_dropped(self):
-        cluster = self.fill_small_disk({'large': 850})
+        cluster = self.fill_disk({'large': 1200}, 70)
         wait_until(lambda: 'snapshot_space_low' in alarms(cluster, 3), 'the alarm is raised')
         self.assertNotIn('snapshot_space_low', alarms(cluster, 1))
         code, report = health(QUORATE, cluster, '--safe-to-stop', 3)
         self.assertEqual(code, 1)
         self.assertIn('could not return after a restart: it has the alarm snapshot_space_low', str(report))
         self.let_node_3_fall_behind(cluster, 'large')
-        wait_until(lambda: cluster.events(3, 'snapshot.aborted'), 'the partial copy is dropped')
+        # The partial copy shares its files with these rows.
+        with cluster.client(1) as client:
+            wait_until(lambda: put(client, range(5), 100) or cluster.events(3, 'snapshot.aborted'), 'the partial copy is dropped')
         with cluster.client(1, 'large') as client:
-            client.retry('DEL', *range(765))
+            client.retry('DEL', *range(1080))
         with cluster.client(3, 'large') as client:
-            wait_until(lambda: client('DBSIZE') == 85 and is_ready(cluster, 3), 'node 3 has caught up', 120)
-            self.assertEqual(client.retry('GET', 800), random.Random(800).randbytes(100_000))
+            wait_until(lambda: client('DBSIZE') == 120 and is_ready(cluster, 3), 'node 3 has caught up', 120)
+            self.assertEqual(client.retry('GET', 1100), random.Random(1100).randbytes(100_000))
         wait_until(lambda: not alarms(cluster, 3), 'the alarms end')
 
     def test_snapshots_that_fit_only_one_at_a_time_all_arrive(self):
-        namespaces = dict.fromkeys('abcde', 180)
-        cluster = self.fill_small_disk(namespaces)
+        namespaces = dict.fromkeys('abcd', 400)
+        cluster = self.fill_disk(namespaces, 100)
         self.let_node_3_fall_behind(cluster, *namespaces)
-        wait_until(lambda: {event['namespace'] for event in cluster.events(3, 'snapshot.completed')} >= namespaces.keys(),
-                   'node 3 has received every namespace', 180)
+
+        def has_received_all():
+            self.assertIsNone(cluster.processes[3].poll(), cluster.events(3)[-1])
+            return {event['namespace'] for event in cluster.events(3, 'snapshot.completed')} >= namespaces.keys()
+
+        wait_until(has_received_all, 'node 3 has received every namespace', 120)
         wait_until_ready(cluster, 3)
 
     def test_a_state_store_on_its_own_disk_is_watched(self):
