@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Opens data directories of cluster version 6 with late writes.
+"""Opens data directories of cluster versions 6 and 7 with late writes.
 
-Node 3 wrote in two outages: in `default` by fallback, and in `carts` as an absentee. It still owes the writes of the second one.
+Node 3 wrote in two outages: in `default` by fallback, and at version 6 in `carts` as an absentee. It still owes the writes of the second one.
 
 usage: late_fixture_test.py QUORATE_NODE
 """
@@ -17,15 +17,15 @@ from common import wait_until
 from local_cluster import Cluster
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
-FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'late-writes.tar.xz'
+FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 NAMES = ('default', 'carts')
 ROWS = {'decided:free': 'late', 'decided:taken': 'strong', 'owed:taken': 'strong'}
 
 
 class LateFixtureTest(unittest.TestCase):
-    def setUp(self):
+    def unpack(self, name):
         self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), 16040))
-        with tarfile.open(FIXTURE) as archive:
+        with tarfile.open(FIXTURES / name) as archive:
             archive.extraction_filter = getattr(tarfile, 'data_filter', None)
             archive.extractall(self.cluster.directory)
 
@@ -47,6 +47,7 @@ class LateFixtureTest(unittest.TestCase):
                 self.assertEqual(client.retry('PEXPIRETIME', f'{outages[-1]}:free'), 5_000_000_000_000)
 
     def test_the_owed_writes_drain(self):
+        self.unpack('late-writes.tar.xz')
         self.cluster.start(NODE, 1, 2)
         for node in 1, 2:
             self.assert_decided(node, ['decided'], {**ROWS, 'owed:removed': 'first'})
@@ -61,9 +62,30 @@ class LateFixtureTest(unittest.TestCase):
             self.assertEqual(client.rows(), {'kept': 'first'})  # the stub outranks node 3's older value
 
     def test_fallback_resumes_without_a_quorum(self):
+        self.unpack('late-writes.tar.xz')
         self.cluster.start(NODE, 3)
         with self.cluster.client(3) as client:
             self.assertEqual(client.retry('MGET', 'decided:taken', 'owed:taken', 'owed:removed'), [b'strong', b'late', None])
+
+    def test_refreshes_and_a_compacted_log_of_version_7_drain(self):
+        def assert_rows(client):
+            for outage in 'decided', 'owed':
+                self.assertEqual(client.retry('MGET', f'{outage}:refreshed', f'{outage}:hot'), [b'first', b'%1000d' % 1999])
+                self.assertEqual(client.retry('PEXPIRETIME', f'{outage}:refreshed'), 5_000_000_000_000)
+
+        self.unpack('fallback-7.tar.xz')
+        self.cluster.start(NODE, 3)
+        with self.cluster.client(3) as client:
+            assert_rows(client)
+        self.cluster.start(NODE, 1, 2)
+        self.wait_for(3, 'default', 'fallback_bytes', 0)
+        for node in self.cluster.ids:
+            self.wait_for(node, 'default', 'late_list_records', 2)
+            with self.cluster.client(node) as client:
+                assert_rows(client)
+                self.assertEqual(client.retry('EXISTS', 'decided:deleted', 'owed:deleted'), 0)
+            records = json.loads(admin_api.get(self.cluster, node, '/api/namespaces/default/late').text)['records']
+            self.assertEqual([(record['key'], bool(record['refresh'])) for record in records], [('decided:deleted', True), ('owed:deleted', True)])
 
 
 if __name__ == '__main__':

@@ -3,6 +3,7 @@
 
 usage: outage_end_test.py QUORATE_NODE
 """
+import contextlib
 import os
 import pathlib
 import signal
@@ -12,14 +13,18 @@ import unittest
 
 import admin_api
 from common import memory_directory, wait_until
-from local_cluster import Cluster, Error
+from local_cluster import Client, Cluster, Error
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
 
 
 class OutageEndTest(unittest.TestCase):
     def start(self, **settings):
-        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, allow_faults=True, **settings))
+        sentinels = {node: f'127.0.0.1:{7100 + 10 * node}' for node in (1, 2, 3)}
+        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, allow_faults=True,
+                                                 sentinel_addresses=sentinels, sentinel_namespaces=2, **settings))
+        arguments = self.cluster.arguments
+        self.cluster.arguments = lambda node: arguments(node, sentinel_listen=sentinels[node])
         self.cluster.create(NODE)
         self.cluster.wait_for_latest_version()
         self.client(1).retry('NS.FALLBACK', 'default', 'ALLOW')
@@ -50,9 +55,10 @@ class OutageEndTest(unittest.TestCase):
         for client in away:
             for key in 'extended', 'persisted', 'deleted':
                 client.retry('SET', key, 'v', 'EX', 600)
-            wait_until(lambda: client('WAIT', 2, 1000) == 2, 'all nodes have the keys')
         for name in names:
-            wait_until(lambda: self.client(3, name)('GET', 'deleted') == b'v', 'node 3 has applied the keys')
+            for node in self.cluster.ids:
+                client = self.client(node, name)
+                wait_until(lambda: client('GET', 'deleted') == b'v', f'node {node} has applied the keys')
         self.partition(3)
         self.start_fallback(3)
         wait_until(lambda: one('NS.MODE', 'sessions', 'strong', 'WITHOUT', 3) == 'OK', 'the switch completes')
@@ -64,6 +70,7 @@ class OutageEndTest(unittest.TestCase):
         time.sleep(3)  # the drain then begins with writes that have expired
         self.partition()
         for name, client in zip(names, away):
+            wait_until(lambda: self.metric(3, 'late_list_records', name), f'{name} has drained')
             self.assertEqual(client.retry('MGET', 'new', 'extended', 'persisted', 'deleted'), [b'v', b'v', b'v', None], name)
             self.assertEqual(client('TTL', 'persisted'), -1)
             self.assertEqual(self.metric(3, 'late_list_records', name), 1)
@@ -90,6 +97,12 @@ class OutageEndTest(unittest.TestCase):
                 self.assertEqual(self.metric(1, 'late_list_records'), 0)
                 self.cluster.start(NODE, 3)
 
+    @staticmethod
+    def is_node_3_named():
+        with contextlib.suppress(OSError), Client(7130) as sentinel:
+            return sentinel('SENTINEL', 'get-master-addr-by-name', 'default') == [b'127.0.0.1', b'7131']
+        return False
+
     def wait_for_drain(self, node):
         wait_until(lambda: self.metric(node, 'fallback_bytes') == 0, f'node {node} has drained')
 
@@ -107,7 +120,7 @@ class OutageEndTest(unittest.TestCase):
         self.cluster.start(NODE, 3)
         three = self.client(3)
         self.assertEqual(three.retry('GET', 'cold'), b'first')
-        self.assertEqual(three('SENTINEL', 'get-master-addr-by-name', 'default')[1], b'7003')
+        wait_until(self.is_node_3_named, 'Sentinel names node 3')
         self.partition()
         self.wait_for_drain(3)
         self.assertEqual(self.client(1).retry('MGET', 'cold', *range(500)), [b'first'] + [f'{39:1000}'.encode()] * 500)
