@@ -28,6 +28,7 @@ void ConflictPoll::OnClientRequest(ReplicaContext& context, const ClientRequest&
   Raft* const raft = context.groups.Find(request.group);
   if (!query || request.group == kSystemGroup)
     return RefusePoll(step, request.id, Refusal::kMalformed);
+  if (context.is_removed) return RefusePoll(step, request.id, Refusal::kRemoved);
   if (raft == nullptr) return RefusePoll(step, request.id, Refusal::kNoReplica);
   if (polls_.size() >= step.options.max_conflict_polls)
     return RefusePoll(step, request.id, Refusal::kBusy);

@@ -166,6 +166,10 @@ TEST_F(Availability, ARemovedNodeIsToldAndRemembersIt) {
   cluster_.Isolate(kC);
   cluster_.Restart(kC);
   EXPECT_EQ(OutcomeOf(cluster_.AskPut(kC, "k", "v")).refusal, Refusal::kRemoved);
+  EXPECT_EQ(OutcomeOf(cluster_.Ask(kC, RequestKind::kConflicts, kDefaultNamespace,
+                                   Encode(ConflictQuery{})))
+                .refusal,
+            Refusal::kRemoved);
   EXPECT_TRUE(AlarmsOf(kC).contains("removed"));
 }
 
