@@ -155,7 +155,9 @@ void Fallback::Update(ReplicaContext& context, GroupId id) {
     context.step.out.Record(ActInMode{id, group.recorded});
   }
   group.log.Follow(context, *raft);
-  group.knows_keys = !raft->replays() && group.log.IsLoaded(context.view(), *raft) &&
+  // Without a state, a request is refused at once, and need not wait first.
+  group.knows_keys = (!raft->replays() || raft->state_fault() != StateFault::kNone) &&
+                     group.log.IsLoaded(context.view(), *raft) &&
                      context.late.Pending(id).entries == group.log.Pending(context.late).entries;
   group.leaderless_since =
       HearsLeader(context.view(), *raft, now) ? kNever : std::min(group.leaderless_since, now);
