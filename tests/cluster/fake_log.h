@@ -51,6 +51,7 @@ class FakeLog final : public LogPort {
     origin_reads_.clear();
   }
 
+  void DropOriginPrefixes() { drops_origin_prefixes_ = true; }
   // Makes an entry unreadable until it is written again. Origin 0: of the Raft log.
   void Damage(GroupId group, std::uint64_t number, WriterId origin = {}) {
     damaged_.emplace(group, origin, number);
@@ -238,11 +239,16 @@ class FakeLog final : public LogPort {
                          REQUIRE(r.first.value() == log.size() + 1);
                          log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
                        },
-                       [&](const DropOriginPrefix& r) {  // what it has, this log keeps
+                       [&](const DropOriginPrefix& r) {  // by default, what it has, this log keeps
                          OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
                          if (r.skips) log = {r.upto, {}, true};
                          if (log.size() < r.upto.seq.value())
                            log = {r.upto, {}};  // a sealed log continues
+                         if (drops_origin_prefixes_ && r.upto.seq > log.before.seq) {
+                           const auto kept =
+                               static_cast<std::ptrdiff_t>(log.size() - r.upto.seq.value());
+                           log = {r.upto, {log.entries.end() - kept, log.entries.end()}};
+                         }
                          log.skipped = r.skips;
                        },
                        [&](const DeleteOrigin& r) {
@@ -268,6 +274,7 @@ class FakeLog final : public LogPort {
   std::size_t first_of_boot_ = 0;
   static constexpr std::size_t boot_base_ = 0;
   std::set<std::tuple<GroupId, WriterId, std::uint64_t>> damaged_;
+  bool drops_origin_prefixes_ = false;
   std::vector<ReadLog> reads_;
   std::vector<ReadOrigin> origin_reads_;
 };

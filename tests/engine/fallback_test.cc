@@ -347,6 +347,7 @@ TEST_F(FallbackService, RefreshesKeepKeysAliveBeyondTheirFirstExpiryTime) {
 
 TEST_F(FallbackService, MemoryAndLogFollowTheLiveKeys) {
   cluster_.options().max_fallback_bytes = 20'000;
+  cluster_.log(kSelf).DropOriginPrefixes();
   Restart();
   Enter();
   const std::string padding(500, 'x');
