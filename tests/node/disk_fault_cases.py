@@ -2,6 +2,7 @@
 import collections
 import itertools
 
+from disk_fault_operations import OPERATIONS
 from faulty_cluster import WRONG_READS
 
 # Kinds of files: patterns for fnmatch(3), which follow the path of the data directory.
@@ -83,11 +84,15 @@ CALLS = {
         'current': 'open read stat close',
         'options': 'open create read write sync rename remove stat close',
         'datadir': 'stat',
-        'logdir': 'open list sync close',
+        'logdir': 'open list sync stat close',
         'mapdir': 'open list sync stat close',
         **WHOLE_DISK,
     },
 }
+# These hit during each operation of disk_fault_operations.py.
+DURING_OPERATIONS = [('write', 'segment', 'EIO'), ('sync', 'segment', 'EIO'), ('read', 'table', 'EIO'), ('read', 'table', 'bit'),
+                     ('write', 'table', 'ENOSPC'), ('sync', 'table', 'EIO'), ('sync', 'manifest', 'EIO'), ('read', 'everything', 'zeros'),
+                     ('change', 'everything', 'EROFS'), ('any', 'everything', 'EIO')]
 SCOPES = ['one', 'all', 'sole']
 
 
@@ -108,7 +113,12 @@ def all_cases(namespaces):
              for rest in itertools.product(FAULTS[call], ['once', 'seconds'], SCOPES)]
     # These outlast `damage_confirm_ms`.
     cases += itertools.starmap(Fault, itertools.product(CALLS, ['read'], ['segment', 'table', *FILE_GROUPS], ['zeros'], ['long'], SCOPES))
+    cases += [Fault(phase, *fault, *rest) for phase in OPERATIONS if phase != 'run' for fault in DURING_OPERATIONS
+              for rest in itertools.product(['once', 'seconds'], SCOPES)]
+    # The disk is really full.
+    cases += [Fault(phase, 'fill', 'everything', 'ENOSPC', 'seconds', scope) for phase in ['start', *OPERATIONS] for scope in SCOPES]
     files = ['segment', 'mirror', 'table', 'manifest', 'current', 'options', 'identity', 'limits', 'lives']
     cases += itertools.starmap(Flip, itertools.product(files, ['head', 'middle', 'tail'], SCOPES))
     cases += itertools.starmap(Flip, itertools.product(['segment', 'table'], namespaces, SCOPES))
-    return [case for case in cases if (case.file, case.scope) != ('lives', 'sole')]  # that file lists peers
+    # These need peers.
+    return [case for case in cases if case.scope != 'sole' or not {'lives', 'transfer'} & set(case)]

@@ -2,7 +2,8 @@
 """Each kind of file call, on each kind of file, meets each error or wrong read; and a bit flips in each kind of file.
 
 After a fault that passes, every node must serve every acknowledged write without an operator, and its log must name the cause.
-Cases are named PHASE-CALL-FILE-FAULT-DURATION-SCOPE and flip-FILE-PLACE-SCOPE; see disk_fault_cases.py.
+Cases are named PHASE-CALL-FILE-FAULT-DURATION-SCOPE and flip-FILE-PLACE-SCOPE; see disk_fault_cases.py. The phase is
+a start, or an operation of disk_fault_operations.py. The call `fill` stands for a disk that is really full.
 """
 import argparse
 import base64
@@ -32,7 +33,8 @@ import zlib
 from admin_api import metrics
 from common import memory_directory
 from disk_fault_cases import CALL_GROUPS, CALLS, FILE_GROUPS, FILES, Flip, all_cases
-from faulty_cluster import WRONG_READS, FaultyCluster
+from disk_fault_operations import OPERATIONS
+from faulty_cluster import WRONG_READS, FaultyCluster, FullDisk
 from local_cluster import Error
 
 PORT = 21000
@@ -165,22 +167,29 @@ class Trial:
                 list(self.ask(1, 'plain', *[('SET', f'ballast{self.rounds % 4}.{n}', bytes(900_000)) for n in range(4)]))
 
     @contextlib.contextmanager
-    def working(self, needs_more):
+    def working(self, needs_more, step=lambda: None):
+        def operate():
+            while not done.is_set():
+                with contextlib.suppress(*UNREACHABLE):
+                    step()
+                done.wait(0.1)
+
         def run():
             while not done.is_set():
                 self.work(is_heavy=self.rounds >= 4 and needs_more())
                 done.wait(0.05 if needs_more() else 0.5)
 
         done = threading.Event()
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            worker = pool.submit(run)
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            workers = [pool.submit(run), pool.submit(operate)]
             try:
                 yield
             finally:
                 done.set()
                 for disk in self.cluster.disks.values():
                     disk.is_armed = 0
-            worker.result()
+            for worker in workers:
+                worker.result()
 
     def trace(self):
         """Starts the nodes. Returns a function that takes the counts of node 1's calls, by (call, path)."""
@@ -198,8 +207,12 @@ class Trial:
 
 
 @contextlib.contextmanager
-def new_trial(port, size, name):
-    with memory_directory() as directory, FaultyCluster(OPTIONS.node, OPTIONS.library, directory, port, size, **SETTINGS) as cluster:
+def new_trial(port, size, name, has_small_disks=False):
+    with memory_directory() as directory, contextlib.ExitStack() as stack:
+        cluster = FaultyCluster(OPTIONS.node, OPTIONS.library, directory, port, size, **SETTINGS)
+        if has_small_disks:
+            cluster.disks = {node: stack.enter_context(FullDisk(cluster.data(node))) for node in cluster.ids}
+        stack.enter_context(cluster)
         try:
             yield Trial(cluster)
         except Exception as error:
@@ -254,8 +267,8 @@ class Template:
         cluster.down()
 
     @contextlib.contextmanager
-    def copy(self, port, name):
-        with new_trial(port, self.size, name) as trial:
+    def copy(self, port, name, has_small_disks=False):
+        with new_trial(port, self.size, name, has_small_disks) as trial:
             for relative, (content, size) in self.files.items():
                 path = trial.cluster.directory / relative
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -267,7 +280,7 @@ class Template:
 
 
 def victims_of(case, cluster):
-    return list(cluster.ids) if case.scope == 'all' else [1]
+    return list(cluster.disks) if case.scope == 'all' else [1]
 
 
 def inject(case, trial, template):
@@ -290,13 +303,12 @@ def inject(case, trial, template):
         return not any(disk.is_armed for disk in disks.values())
 
     ends, seconds = {}, OPTIONS.seconds * {'once': 0, 'seconds': 1, 'long': 2}[case.duration]
-    if case.phase == 'run':
-        cluster.up()
-        trial.wait(trial.is_ready, 'the nodes are ready')
-        for node in disks:
-            arm(node, 0)
-        with trial.working(spared):
+    if case.phase in OPERATIONS:
+        operation = OPERATIONS[case.phase](trial, OPTIONS)
+        operation.start(lambda: [arm(node, 0) for node in disks])
+        with trial.working(spared, operation.step):
             trial.wait(has_passed, 'the fault has hit')
+        operation.finish()
         return
     # The name of the case decides which of a start's calls fails first. If this start has fewer, the next tries an earlier one.
     count = sum(n for (call, path), n in template.start_calls.items() if matches(calls, call) and matches(paths, path))
@@ -334,9 +346,11 @@ def run_fault(case, trial, template):
     cause = rf'{os.strerror(code)}|error\({code}\)' if is_error else WRONG_READ_CAUSE  # RocksDB may give only the number
     for node, _, event in cluster.exits:
         assert node in victims_of(case, cluster) and re.search(cause, event), f'node {node} exited without naming the cause: {event}'
+    # Wrong reads of a state store that peers can replace count as damage after three seconds.
+    may_be_damage = not is_error and (case.phase == 'start' or (case.duration == 'seconds' and case.scope != 'sole'))
     for node in victims_of(case, cluster):
         for event in cluster.events(node, 'storage.damaged'):
-            assert not is_error and event['store'] == 'state', f'node {node} took the fault for damage: {event}'
+            assert may_be_damage and event['store'] == 'state', f'node {node} took the fault for damage: {event}'
     if is_error and case.duration == 'seconds' and case.call in VITAL_CALLS and case.file in VITAL_FILES:
         assert any(re.search(cause, cluster.log(node)) for node in cluster.ids), 'no log names the cause'
 
@@ -437,7 +451,7 @@ def sweep(cases):
     def run(case):
         template, port, begun = templates[size_of(case)], ports.get(), time.monotonic()
         try:
-            with template.copy(port, str(case)) as trial:
+            with template.copy(port, str(case), 'fill' in case) as trial:
                 (run_flip if isinstance(case, Flip) else run_fault)(case, trial, template)
             print(f'ok {case}: {time.monotonic() - begun:.0f} s, {len(trial.cluster.exits)} exits\n', end='', flush=True)
             return 0
@@ -465,6 +479,7 @@ def parse_options():
     parser.add_argument('node', type=path, help='quorate-node')
     parser.add_argument('library', type=path, help='the library built from faulty_disk.cc')
     parser.add_argument('patterns', nargs='*', default=['*'], help="of case names, such as 'run-read-table-*-sole'")
+    parser.add_argument('--cli', type=path, help='quorate; without it, the cases of backups are left out')
     parser.add_argument('--list', action='store_true', help='only print the names')
     parser.add_argument('--survey', action='store_true', help='only print the calls of a node that no case covers')
     parser.add_argument('--sample', type=int, help='run only this many cases')
@@ -481,6 +496,8 @@ def main():
     if OPTIONS.survey:
         return survey(Template(PORT, 3))
     cases = [case for case in all_cases(NAMESPACES) if any(fnmatch.fnmatchcase(str(case), pattern) for pattern in OPTIONS.patterns)]
+    can_mount = os.getppid() == 1  # isolated.sh has given it mounts of its own
+    cases = [case for case in cases if (OPTIONS.cli or 'backup' not in case) and (can_mount or OPTIONS.list or 'fill' not in case)]
     assert cases, 'no case matches'
     if OPTIONS.sample:
         root = pathlib.Path(__file__).resolve().parents[2]

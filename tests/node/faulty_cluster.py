@@ -1,4 +1,5 @@
 """Nodes on faulty disks (faulty_disk.cc), which are restarted by the rule of the packaged service."""
+import contextlib
 import ctypes
 import errno
 import mmap
@@ -37,6 +38,35 @@ class Disk(ctypes.Structure):
         self.is_armed = 1
 
 
+class FullDisk:
+    """A small file system in memory, which another file really fills. It is armed like a `Disk`."""
+
+    def __init__(self, path):
+        self.path, self.fired = path, False
+        path.mkdir(parents=True)
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=192m', 'tmpfs', path], check=True)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        subprocess.run(['umount', self.path], check=True)
+
+    def arm(self, *_):
+        with open(self.path / 'other', 'wb', buffering=0) as other, contextlib.suppress(OSError):
+            while True:
+                other.write(bytes(1 << 20))
+        self.fired = True
+
+    @property
+    def is_armed(self):
+        return (self.path / 'other').exists()
+
+    @is_armed.setter
+    def is_armed(self, _):
+        (self.path / 'other').unlink(missing_ok=True)
+
+
 class FaultyCluster(Cluster):
     """Node N also serves gRPC, on `port` + 30 + N."""
 
@@ -46,6 +76,7 @@ class FaultyCluster(Cluster):
         self.environment = {**os.environ, 'LD_PRELOAD': str(library),
                             'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
         self.disks = {node: Disk.create(self.directory / f'disk{node}') for node in self.ids}
+        self.overrides = {}  # settings, by node
         self.exits = []  # (node, code, its last log event)
         self.supervisors = []
         self.lock = threading.Lock()
@@ -55,11 +86,12 @@ class FaultyCluster(Cluster):
         self.down()
 
     def arguments(self, node, **overrides):
-        return super().arguments(node, **{'data': str(self.data(node)), 'grpc_listen': f'127.0.0.1:{self.port + 30 + node}', **overrides})
+        return super().arguments(node, **{'data': str(self.data(node)), 'grpc_listen': f'127.0.0.1:{self.port + 30 + node}',
+                                          **self.overrides.get(node, {}), **overrides})
 
-    def up(self):
+    def up(self, *nodes):
         self.is_up = True
-        for node in self.ids:
+        for node in nodes or self.ids:
             self.spawn(node)
             self.supervisors.append(threading.Thread(target=self.supervise, args=[node], daemon=True))
             self.supervisors[-1].start()
