@@ -247,7 +247,9 @@ class LateCase(DataCase):
             self.on_every_node(check)
         for node in cluster.processes:
             for name, namespace in self.namespaces.items():
-                wait_until(lambda: late_outage.records(cluster, node, name, 'conflicts') == namespace['conflicts'],
+                # Late records have gained this field.
+                recorded = [{**record, 'refresh': 0} if 'late' in record else record for record in namespace['conflicts']]
+                wait_until(lambda: late_outage.records(cluster, node, name, 'conflicts') == recorded,
                            f'node {node} lists the recorded conflicts of {name}')
             late_outage.wait_for_metric(cluster, node, 'carts', 'late_owing_members', 1)
             late_outage.wait_for_metric(cluster, node, 'sessions', 'tombstones', 1)
