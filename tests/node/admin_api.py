@@ -11,7 +11,9 @@ Response = collections.namedtuple('Response', 'status text headers')
 
 
 def get(cluster, node, path, login=None, method='GET'):
-    connection = http.client.HTTPConnection('127.0.0.1', cluster.port + 20 + node, timeout=60)
+    address = '127.0.0.1', cluster.port + 20 + node
+    tls, login = getattr(cluster, 'tls', None), login or getattr(cluster, 'login', None)
+    connection = http.client.HTTPSConnection(*address, timeout=60, context=tls) if tls else http.client.HTTPConnection(*address, timeout=60)
     try:
         connection.request(method, path, headers={'Authorization': 'Basic ' + base64.b64encode(login.encode()).decode()} if login else {})
         reply = connection.getresponse()

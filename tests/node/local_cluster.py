@@ -17,11 +17,13 @@ class Error(str):
 
 
 class Client:
-    def __init__(self, port, namespace=None, tls=None):
+    def __init__(self, port, namespace=None, tls=None, login=None):
         self.socket = socket.create_connection(('127.0.0.1', port), timeout=60)
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_hostname='127.0.0.1')
         self.replies = self.socket.makefile('rb')
+        if login is not None:
+            self.retry('AUTH', *login.split(':'))
         if namespace is not None:
             wait_until(lambda: self('NS.USE', namespace) == 'OK', f'port {port} serves {namespace}')
 
@@ -124,6 +126,7 @@ class Cluster:
         self.ids = range(1, size + 1)
         self.settings = {'members': {node: f'127.0.0.1:{port + 10 + node}' for node in self.ids}, 'disk_reserve_mb': 16, **settings}
         self.processes = {}
+        self.tls = self.login = None  # for its clients; the login is USER:PASSWORD
 
     def __enter__(self):
         return self
@@ -203,7 +206,7 @@ class Cluster:
             process.wait()
 
     def client(self, node, namespace=None, tls=None):
-        return Client(self.port + node, namespace, tls)
+        return Client(self.port + node, namespace, tls or self.tls, self.login)
 
     def events(self, node, name=None):
         lines = (self.directory / f'node{node}.log').read_text().split('\n')[:-1]

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Follows the runbooks of docs/operate that no other test follows. Commands are taken from the pages, and only their example
-addresses and paths are replaced. runbook_index_test.py lists the test of each runbook.
+addresses and paths are replaced. The clusters require TLS and a login.
+runbook_index_test.py lists the test of each runbook.
 
 usage: runbooks_test.py QUORATE QUORATE_NODE MOCK_CLOCK
 """
@@ -10,6 +11,7 @@ import pathlib
 import re
 import shutil
 import signal
+import ssl
 import struct
 import subprocess
 import sys
@@ -48,7 +50,20 @@ def peer(node):
 class Runbook(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.cluster = self.enterContext(Cluster(self.directory, PORT))
+        certificate, key, users = (str(self.directory / name) for name in ('client.pem', 'client.key', 'users.json'))
+        subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-keyout', key, '-out', certificate, '-subj', '/CN=node',
+                        '-addext', 'subjectAltName=IP:127.0.0.1'], check=True, capture_output=True)
+        password = subprocess.run([NODE, 'password'], input='secret\n', text=True, capture_output=True, check=True).stdout.strip()
+        pathlib.Path(users).write_text(json.dumps({'ann': {'password': password, 'may': {'*': 'admin'}}}))
+        self.security = {'client_certificate': certificate, 'client_key': key, 'users_file': users}
+        self.credentials = {'QUORATE_CACERT': certificate, 'QUORATE_USER': 'ann', 'QUORATE_PASSWORD': 'secret'}
+        self.enterContext(mock.patch.dict(os.environ, self.credentials))
+        self.cluster = self.new_cluster(self.directory, PORT)
+
+    def new_cluster(self, *arguments, **settings):
+        cluster = self.enterContext(Cluster(*arguments, **settings, **self.security))
+        cluster.tls, cluster.login = ssl.create_default_context(cafile=self.security['client_certificate']), 'ann:secret'
+        return cluster
 
     def create(self, **settings):
         self.cluster.settings.update(settings)
@@ -200,7 +215,9 @@ class ForkedLogTest(Runbook):
 
         self.assertIn(command('possibly some writes'), self.shell(command('quorate-node alone')))
         run = [NODE, *command('quorate-node run').split()[1:-1]]
-        with subprocess.Popen(run, cwd=self.directory, stderr=subprocess.DEVNULL) as rescue:
+        with subprocess.Popen(run, cwd=self.directory, stderr=subprocess.DEVNULL) as rescue, mock.patch.dict(os.environ):
+            for name in command('unset').split()[1:]:
+                os.environ.pop(name, None)
             try:
                 probe = [QUORATE, *command('quorate health --at').split()[1:]]
                 wait_until(lambda: subprocess.run(probe, capture_output=True, check=False).returncode == 0, 'the temporary node is ready')
@@ -286,7 +303,7 @@ class StorageTest(Runbook):
         self.cluster.kill()
         self.shell(documented('backups.md', 'quorate backup --verify'))
         (self.directory / 'new').mkdir()
-        self.cluster = self.enterContext(Cluster(self.directory / 'new', PORT + 30, size=1))
+        self.cluster = self.new_cluster(self.directory / 'new', PORT + 30, size=1)
         self.cluster.create(NODE)
         self.shell(documented('backups.md', 'quorate restore'), {'new1:7001': self.cluster.place(1)})
         self.assert_serve(1)
