@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Opens data directories of cluster versions 6 and 7 with late writes.
 
-Node 3 wrote in two outages: in `default` by fallback, and at version 6 in `carts` as an absentee. It still owes the writes of the second one.
+Node 3 wrote in two outages: in `default` by fallback, and at version 6 in `carts` as an absentee.
+It still owes the writes of the second one.
 
 usage: late_fixture_test.py QUORATE_NODE
 """
@@ -85,7 +86,8 @@ class LateFixtureTest(unittest.TestCase):
                 assert_rows(client)
                 self.assertEqual(client.retry('EXISTS', 'decided:deleted', 'owed:deleted'), 0)
             records = json.loads(admin_api.get(self.cluster, node, '/api/namespaces/default/late').text)['records']
-            self.assertEqual([(record['key'], bool(record['refresh'])) for record in records], [('decided:deleted', True), ('owed:deleted', True)])
+            self.assertEqual([(record['key'], bool(record['refresh'])) for record in records],
+                             [('decided:deleted', True), ('owed:deleted', True)])
 
 
 if __name__ == '__main__':

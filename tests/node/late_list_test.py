@@ -92,7 +92,8 @@ class LateListTest(unittest.TestCase):
         self.assertEqual(self.one.retry('MGET', binary, text, 'put'), [binary, b'strong', b'strong'])
         for result in 'written', 'unchanged':
             self.assertEqual(self.apply(code=1), {**newer, **dict.fromkeys(others, result)})
-        self.assertEqual(self.one.retry('MGET', *others, *newer), [b'last', None, None, b'late', text, b'newer', b'strong', None, b'strong'])
+        self.assertEqual(self.one.retry('MGET', *others, *newer),
+                         [b'last', None, None, b'late', text, b'newer', b'strong', None, b'strong'])
         self.assertAlmostEqual(self.one.retry('TTL', 'put'), 3600, delta=120)
         self.assertEqual(self.apply('new:put --force'), {'new:put': 'written'})
         self.assertEqual(self.one.retry('GET', 'new:put'), b'late')

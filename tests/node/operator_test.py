@@ -55,8 +55,8 @@ class OperatorTest(unittest.TestCase):
             nonlocal seen
             events = self.cluster.events(1, 'audit.operation')[seen:]
             seen += len(events)
-            self.assertEqual([' '.join(event[name] for name in ('protocol', 'user', 'operation', 'namespace', 'outcome')) for event in events],
-                             list(expected))
+            self.assertEqual([' '.join(event[name] for name in ('protocol', 'user', 'operation', 'namespace', 'outcome'))
+                              for event in events], list(expected))
             self.assertTrue(all(event['address'].startswith('127.0.0.1:') for event in events))
 
         ann('NS.CREATE', 'a', 'strong')
@@ -108,7 +108,8 @@ class OperatorTest(unittest.TestCase):
         self.create(3)
         self.cluster.add_namespace('carts')
         self.shell('quorate put apples 3 --ns carts; quorate put pears 5 --ns carts')
-        self.assertRegex(self.shell('quorate ns quota carts --keys 9; quorate ns quota carts --bytes 9000'), r'keys +2 +9\nbytes +\d+ +9000\n$')
+        self.assertRegex(self.shell('quorate ns quota carts --keys 9; quorate ns quota carts --bytes 9000'),
+                         r'keys +2 +9\nbytes +\d+ +9000\n$')
         for node in 2, 3:
             self.assertEqual(self.shell(f'quorate ns transfer carts {node}'), f'node {node} leads carts\n')
             self.assertEqual(admin_api.metrics(self.cluster, 1)['namespace_is_leader{namespace="carts"}'], 0)
