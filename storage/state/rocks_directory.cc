@@ -105,7 +105,10 @@ absl::Status RocksDirectory::Rename(const std::string& from, const std::string& 
 
 absl::Status RocksDirectory::CleanUp() const {
   absl::Status status = current() == path_ ? absl::OkStatus() : Rename(copy(), path_);
-  if (status.ok() && !IsKnownAbsent(replaced() + kKeepMarker)) status = MoveAside(replaced());
+  std::error_code error;
+  const bool is_kept = std::filesystem::exists(replaced() + kKeepMarker, error);
+  status.Update(DirectoryStatus(error, "inspect " + replaced()));
+  if (status.ok() && is_kept) status = MoveAside(replaced());
   for (const std::string& leftover : {replaced(), copy(), links()}) {
     if (status.ok() && !IsKnownAbsent(leftover)) status = RemoveDirectoryTree(leftover);
   }
