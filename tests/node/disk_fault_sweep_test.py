@@ -295,6 +295,9 @@ def inject(case, trial, template):
     def spared():
         return [node for node, disk in disks.items() if not disk.fired]
 
+    def has_stopped_for_good():
+        return any(process.poll() == 65 for process in cluster.processes.values())
+
     def has_passed():
         # Each node has its own period: one that is down may keep the others from making the call.
         for node in disks.keys() - spared():
@@ -318,7 +321,8 @@ def inject(case, trial, template):
         for node in spared():
             arm(node, first)
         cluster.up()
-        trial.wait(lambda: has_passed() or trial.is_ready(), 'the nodes have started')
+        trial.wait(lambda: has_passed() or (has_stopped_for_good() and not any(disks[node].is_armed for node in disks.keys() - spared()))
+                   or trial.is_ready(), 'the nodes have started')
         if first == 0 or not spared():
             break
         first //= 2
@@ -347,7 +351,8 @@ def run_fault(case, trial, template):
     for node, _, event in cluster.exits:
         assert node in victims_of(case, cluster) and re.search(cause, event), f'node {node} exited without naming the cause: {event}'
     # Wrong reads of a state store that peers can replace count as damage after three seconds.
-    may_be_damage = not is_error and (case.phase == 'start' or (case.duration == 'seconds' and case.scope != 'sole'))
+    has_lasted = case.duration == 'long' or (case.duration == 'seconds' and case.scope != 'sole')
+    may_be_damage = not is_error and (case.phase == 'start' or has_lasted)
     for node in victims_of(case, cluster):
         for event in cluster.events(node, 'storage.damaged'):
             assert may_be_damage and event['store'] == 'state', f'node {node} took the fault for damage: {event}'
