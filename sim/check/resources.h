@@ -11,6 +11,7 @@
 #include <tuple>
 
 #include "engine/base/strong.h"
+#include "engine/base/writer_id.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {
