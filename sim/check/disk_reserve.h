@@ -1,6 +1,6 @@
 // sim/check/disk_reserve.h — a node that has used up all but its reserve holds writes back.
 //
-// Reported id: RES-4.
+// Reported ids: RES-4, RES-9.
 #pragma once
 #include <cstdint>
 
@@ -22,6 +22,14 @@ inline void CheckDiskReserve(Verdicts& verdicts, NodeId node, const DiskUse& use
   verdicts.Expect(Check::kFullDiskIsNoticed, space != Space::kEnough, [&] {
     return absl::StrCat("node ", node.value(), " does not hold writes back, although ", use.used,
                         " of its ", use.capacity, " ", use.unit, " are used");
+  });
+}
+
+// The node has received a part of a snapshot. That would keep its disk full, even after the others have deleted those keys.
+inline void CheckPartialSnapshot(Verdicts& verdicts, NodeId node, GroupId group, Space space) {
+  verdicts.Expect(Check::kPartialSnapshotIsDropped, space != Space::kLow, [&] {
+    return absl::StrCat("n", node.value(), " keeps a part of a snapshot of g", group.value(),
+                        " on a full disk");
   });
 }
 

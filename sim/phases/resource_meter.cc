@@ -49,15 +49,11 @@ void CheckStateBytes(Verdicts& verdicts, const Machine& machine, std::int64_t li
   });
 }
 
-// Half a copy would keep the disk full, even after the other nodes have deleted its keys.
 void CheckPartialSnapshots(Verdicts& verdicts, const Machine& machine) {
-  if (!machine.serving() || machine.replica()->space() != Space::kLow) return;
-  for (const auto& one : machine.replica()->groups()) {
-    const std::optional<Incoming>& incoming = one.second.incoming();
-    verdicts.Expect(Check::kPartialSnapshotIsDropped, !incoming || incoming->complete, [&] {
-      return absl::StrCat("n", machine.id().value(), " keeps a part of a snapshot of g",
-                          one.first.value(), " on a full disk");
-    });
+  if (!machine.serving()) return;
+  for (const auto& [group, raft] : machine.replica()->groups()) {
+    if (raft.incoming() && !raft.incoming()->complete)
+      CheckPartialSnapshot(verdicts, machine.id(), group, machine.replica()->space());
   }
 }
 

@@ -103,6 +103,14 @@ TEST(DiskReserveCheck, ANodeWithinItsReserveMustHoldWritesBack) {
   EXPECT_EQ(verdicts.first()->id, "RES-4");
 }
 
+TEST(DiskReserveCheck, ANodeWithAFullDiskKeepsNoPartialSnapshot) {
+  Verdicts verdicts;
+  CheckPartialSnapshot(verdicts, NodeId(1), GroupId(1), Space::kTight);
+  EXPECT_FALSE(verdicts.found());
+  CheckPartialSnapshot(verdicts, NodeId(1), GroupId(1), Space::kLow);
+  EXPECT_EQ(verdicts.first().value_or(Violation()).id, "RES-9");
+}
+
 TEST(AvailabilityChecks, RequestsMustComplete) {
   EXPECT_EQ(Finding(kLong, R"({"at":"7s","do":"cut","links":["n2>n1","n3>n1"],"for":"8s"})",
                     R"("clients":6,"ops":{"put":1})"),

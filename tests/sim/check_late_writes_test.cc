@@ -4,6 +4,7 @@
 #include "engine/kv/expire.h"
 #include "sim/check/connections.h"
 #include "sim/check/late_writes.h"
+#include "sim/check/own_writes.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim::check_late_writes_test {
@@ -38,6 +39,7 @@ class LateWriteChecks : public ::testing::Test {
     serial.OnCommitted(kGroup, index = Next(index), entry);
     connections.OnCommitted(kGroup, index, entry);
     check.OnCommitted(kGroup, model());
+    if (own_writes) own_writes->OnCommitted(kGroup, index, entry, model());
   }
   void CommitLate(const LateEntry& entry) { Commit(EntryKind::kLate, EncodeLateEntry(entry)); }
   void CommitOp(const TxnOp& op) {
@@ -95,6 +97,7 @@ class LateWriteChecks : public ::testing::Test {
   Eras eras{verdicts};
   LateWriteCheck check{verdicts, eras};
   ConnectionCheck connections{verdicts, serial, eras, {.nodes = 3, .late = &check}};
+  std::optional<OwnWritesCheck> own_writes;
 };
 
 TEST_F(LateWriteChecks, WritesWithoutARivalAreAppliedOnceAndInOrder) {
@@ -209,6 +212,35 @@ TEST_F(LateWriteChecks, OnlyPinnedRequestsOvertakeTheDrain) {
   EXPECT_EQ(found(), "");
   Serve({.txn = get}, strong, {.status = OpStatus::kNotFound});
   EXPECT_EQ(found(), "LATE-4");
+}
+
+TEST_F(LateWriteChecks, OnlyRequestsForItsKeysWaitForTheDrain) {
+  Accept(kA, "a", 1);
+  const Outcome waited{OutcomeKind::kNotApplied, Refusal::kLatePending, {}, {}};
+  Serve({.txn = get}, waited);
+  EXPECT_EQ(found(), "");
+  const std::string other = EncodedTxn({GetOp{"other"}});
+  Serve({.txn = other}, waited);
+  EXPECT_EQ(found(), "LATE-6");
+}
+
+TEST_F(LateWriteChecks, AWriteInDoubtUndoesNoLaterFallbackWrite) {
+  own_writes.emplace(verdicts, check);
+  TxnBatchWriter batch({});
+  batch.Add({{}, {PutOp{"k", "in doubt"}}, {}});
+  ClientRequest request{};
+  request.id = RequestId(1);
+  request.group = kGroup;
+  request.kind = RequestKind::kWrite;
+  request.payload = Payload(std::move(batch).Finish());
+  verdicts.set_event(1);
+  own_writes->OnRequest(kA, request, index);
+  own_writes->OnReply(kA, request.id);
+  verdicts.set_event(2);
+  CommitLate(Accept(kA, "later", 1));
+  EXPECT_EQ(found(), "");
+  CommitOp(PutOp{"k", "in doubt"});
+  EXPECT_EQ(found(), "LATE-5");
 }
 
 TEST_F(LateWriteChecks, FallbackServesOnlyPlainUnpinnedRequests) {
