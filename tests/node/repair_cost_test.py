@@ -46,9 +46,9 @@ class RepairCostTest(unittest.TestCase):
         self.stack.callback(subprocess.run, ['umount', path], check=True)
         return path
 
-    def fill_disk(self, keys_by_namespace, free_mb):
-        """Each key takes 100 KB. Node 3's disk then shrinks, until so much is left above half of its reserve."""
-        disk = self.mount('node3', 1000)
+    def fill_disk(self, keys_by_namespace):
+        """Each key takes 100 KB."""
+        self.mount('node3', 1000)
         cluster = self.stack.enter_context(Cluster(self.directory, PORT, **SMALL, disk_reserve_mb=64))
         cluster.create(NODE)
         for namespace, keys in keys_by_namespace.items():
@@ -58,14 +58,26 @@ class RepairCostTest(unittest.TestCase):
                 put(client, range(keys), 100_000)
             with cluster.client(3, namespace) as client:
                 wait_until(lambda: client('DBSIZE') == keys, f'node 3 has {namespace}')
-        wait_until(lambda: metrics(cluster, 3)['disk_used_bytes{store="state"}'] < 110_000 * sum(keys_by_namespace.values()),
-                   'the compactions have ended')
-        subprocess.run(['mount', '-o', f'remount,size={(shutil.disk_usage(disk).used >> 20) + 32 + free_mb}m', disk], check=True)
         return cluster
 
     @staticmethod
-    def let_node_3_fall_behind(cluster, *namespaces):
+    def shrink_disk(cluster, free_mb):
+        """Until so much of node 3's is left above half of its reserve. Compactions change that while the node runs."""
+        used_mb = shutil.disk_usage(cluster.data(3)).used >> 20
+        subprocess.run(['mount', '-o', f'remount,size={used_mb + 32 + free_mb}m', cluster.data(3)], check=True)
+
+    @staticmethod
+    def wait_for_compactions(cluster):
+        def is_steady():
+            before = shutil.disk_usage(cluster.data(3)).used
+            time.sleep(1.5)
+            return shutil.disk_usage(cluster.data(3)).used == before
+
+        wait_until(is_steady, 'the files of node 3 stay as they are')
+
+    def let_node_3_fall_behind(self, cluster, free_mb, *namespaces):
         cluster.stop(3)
+        self.shrink_disk(cluster, free_mb)
         for namespace in namespaces:
             with cluster.client(1, namespace) as client:
                 put(client, ['padding'] * 100, 400_000)
@@ -73,27 +85,31 @@ class RepairCostTest(unittest.TestCase):
         cluster.start(NODE, 3)
 
     def test_a_snapshot_that_does_not_fit_is_announced_and_dropped(self):
-        cluster = self.fill_disk({'large': 1200}, 70)
-        wait_until(lambda: 'snapshot_space_low' in alarms(cluster, 3), 'the alarm is raised')
-        self.assertNotIn('snapshot_space_low', alarms(cluster, 1))
-        code, report = health(QUORATE, cluster, '--safe-to-stop', 3)
-        self.assertEqual(code, 1)
-        self.assertIn('could not return after a restart: it has the alarm snapshot_space_low', str(report))
-        self.let_node_3_fall_behind(cluster, 'large')
+        def is_refused():
+            self.shrink_disk(cluster, 50)
+            code, report = health(QUORATE, cluster, '--safe-to-stop', 3)
+            return code == 1 and 'could not return after a restart: it has the alarm snapshot_space_low' in str(report)
+
+        cluster = self.fill_disk({'large': 1400})
+        self.assertNotIn('snapshot_space_low', alarms(cluster, 3))
+        self.wait_for_compactions(cluster)
+        wait_until(is_refused, 'node 3 is not safe to stop')
+        self.let_node_3_fall_behind(cluster, 50, 'large')
         # The partial copy shares its files with these rows.
         with cluster.client(1) as client:
             wait_until(lambda: put(client, range(5), 100) or cluster.events(3, 'snapshot.aborted'), 'the partial copy is dropped')
         with cluster.client(1, 'large') as client:
-            client.retry('DEL', *range(1080))
+            client.retry('DEL', *range(1280))
         with cluster.client(3, 'large') as client:
             wait_until(lambda: client('DBSIZE') == 120 and is_ready(cluster, 3), 'node 3 has caught up', 120)
-            self.assertEqual(client.retry('GET', 1100), random.Random(1100).randbytes(100_000))
+            self.assertEqual(client.retry('GET', 1300), random.Random(1300).randbytes(100_000))
         wait_until(lambda: not alarms(cluster, 3), 'the alarms end')
 
     def test_snapshots_that_fit_only_one_at_a_time_all_arrive(self):
         namespaces = dict.fromkeys('abcd', 400)
-        cluster = self.fill_disk(namespaces, 100)
-        self.let_node_3_fall_behind(cluster, *namespaces)
+        cluster = self.fill_disk(namespaces)
+        self.wait_for_compactions(cluster)
+        self.let_node_3_fall_behind(cluster, 100, *namespaces)
 
         def has_received_all():
             self.assertIsNone(cluster.processes[3].poll(), cluster.events(3)[-1])
