@@ -165,6 +165,7 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
                  [&](const EraEntries& m) { receiver_.OnEntries(context, core_, from, m); },
                  [&](const EraHave& m) {
                    if (m.have.seal() == Index()) return OnReport(context, *peer, m);
+                   core_.reports.RecordUnsealed(from, SealedOnlyHere(core_.logs.have(), m.have));
                    EraHave resolved = m;
                    resolved.have.Resolve(core_.logs.have());
                    if (m.refresh_floor) resolved.refresh_floor->Resolve(core_.logs.have());

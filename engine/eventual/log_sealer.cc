@@ -50,9 +50,8 @@ std::optional<Release> PlanSeal(const EraContext& context, const EraCore& core) 
   if (!core.state.MayServe() || core.fence.phase() != SwitchFence::Phase::kOpen)
     return std::nullopt;
   for (const PeerReport& peer : core.reports.peers()) {
-    const WriterList unsealed = SealedOnlyHere(have, peer.last.have);
-    if (unsealed.empty()) continue;
-    const OriginEnd end{unsealed.front(), have.SealedEndOf(unsealed.front())};
+    if (peer.unsealed.empty()) continue;
+    const OriginEnd end{peer.unsealed.front(), have.SealedEndOf(peer.unsealed.front())};
     Release again{.era = core.era, .upto = {}, .covers = true};
     again.upto.Raise(end.origin, end.place.seq);
     again.seals.push_back(end);

@@ -15,6 +15,7 @@ namespace quorate {
 
 // The logs that a peer lists although its seal has the index of this node's, which includes them. After an unnoticed restore, a
 // term can have had two leaders, and an index two entries. This node lists such logs for that peer, and a leader seals them again.
+// Requires: `reported` is not resolved, which would drop them.
 WriterList SealedOnlyHere(const VersionVector& own, const VersionVector& reported);
 
 // nullopt: there is nothing to seal or to forget now.

@@ -67,8 +67,13 @@ void PeerReports::RecordAhead(NodeId from, Stamp stamp) {
   RecordOfPeer(peers_, from).ahead = stamp;
 }
 
+void PeerReports::RecordUnsealed(NodeId from, WriterList writers) {
+  RecordOfPeer(peers_, from).unsealed = std::move(writers);
+}
+
 void PeerReports::OnSealed(const VersionVector& known) {
   for (PeerReport& peer : peers_) {
+    peer.unsealed.clear();
     peer.have.Resolve(known);
     peer.last.have.Resolve(known);
     std::erase_if(peer.tips, [&](const auto& one) {

@@ -25,6 +25,7 @@ struct PeerReport {
   std::uint64_t members_epoch = 0;  // the latest that it has reported
   EraHave last;                     // the report that arrived last
   EraHave last_settled;             // the last one that carried a digest of its rows
+  WriterList unsealed;              // that `last` lists, although they are sealed here (log_sealer.h)
   Stamp ahead;  // of its last entry that was refused as too far ahead of cluster time
 
   Index fence;                              // the latest at which it has stopped writing
@@ -54,6 +55,7 @@ class PeerReports {
   void Record(NodeId from, const EraHave& report);
   // The peer has sent these entries, so it holds them.
   void RecordEntries(NodeId from, const EraEntries& entries);
+  void RecordUnsealed(NodeId from, WriterList writers);
   void RecordAhead(NodeId from, Stamp stamp);
   // More logs are sealed in this vector.
   void OnSealed(const VersionVector& known);

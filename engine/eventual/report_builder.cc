@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "engine/eventual/era_figures.h"
-#include "engine/eventual/log_sealer.h"
 #include "engine/eventual/switch_progress.h"
 
 namespace quorate {
@@ -25,8 +24,7 @@ void SendReportIfDue(EraContext& context, EraCore& core, const OwnWrites& writes
   // A restored node that awaits a state has to report, or its peers would serve it by its former vector.
   if (!core.state.MayReport() && !context.awaits_state) return;
   EraHave report{.have = core.logs.durable()};
-  for (const WriterId writer : SealedOnlyHere(report.have, peer.last.have))
-    report.have.List(writer);
+  for (const WriterId writer : peer.unsealed) report.have.List(writer);
   // During the replay of the Raft log, the node may have forgotten what it has acted on.
   if (!context.only_wanted) report.round = core.schedule.RoundOf(peer.node);
   if (core.fence.is_fenced()) {
