@@ -8,6 +8,7 @@
 #include <nmmintrin.h>
 #endif
 
+#include "engine/base/buffer_encoder.h"
 #include "engine/base/prf.h"
 #include "engine/base/wide.h"
 
@@ -209,12 +210,23 @@ void Encoder::BigU32(std::uint32_t v) { Fixed(__builtin_bswap32(v), 4); }
 void Encoder::BigU64(std::uint64_t v) { Fixed(__builtin_bswap64(v), 8); }
 
 void Encoder::LongVarint(std::uint64_t v) {
+  char bytes[kMaxVarintBytes];
+  BufferEncoder encoder(bytes);
+  encoder.Varint(v);
+  out_.append(bytes, static_cast<std::size_t>(encoder.end() - bytes));
+}
+
+char* BufferEncoder::LongVarint(char* at, std::uint64_t v) {
   if (v >> 56 != 0) {
-    U64(SpreadSeptets(v) | kContinuationBits);
+    std::uint64_t low = SpreadSeptets(v) | kContinuationBits;
+    if (std::endian::native == std::endian::big) low = __builtin_bswap64(low);
+    std::memcpy(at, &low, sizeof low);
+    at += sizeof low;
     v >>= 56;
   }
-  for (; v >= 0x80; v >>= 7) U8(static_cast<std::uint8_t>(v | 0x80u));
-  U8(static_cast<std::uint8_t>(v));
+  for (; v >= 0x80; v >>= 7) *at++ = static_cast<char>(v | 0x80u);
+  *at = static_cast<char>(v);
+  return at + 1;
 }
 
 std::uint64_t Decoder::Fixed(std::size_t width) {
@@ -260,23 +272,6 @@ std::uint64_t Decoder::LongVarint() {
   Fail();
   return 0;
 }
-
-std::string_view Decoder::Bytes() {
-  const std::uint64_t size = Varint();
-  return Raw(size);
-}
-
-std::string_view Decoder::Raw(std::size_t size) {
-  if (!ok_ || size > rest_.size()) {
-    Fail();
-    return {};
-  }
-  const std::string_view raw = rest_.substr(0, size);
-  rest_.remove_prefix(size);
-  return raw;
-}
-
-std::string_view Decoder::Rest() { return Raw(rest_.size()); }
 
 std::uint64_t Decoder::CountOf(std::size_t least_bytes) {
   const std::uint64_t count = Varint();

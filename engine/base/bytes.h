@@ -70,9 +70,17 @@ class Decoder {
     return !rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80 ? TakeByte()
                                                                              : LongVarint();
   }
-  std::string_view Bytes();
-  std::string_view Raw(std::size_t size);
-  std::string_view Rest();  // everything that is left
+  std::string_view Bytes() { return Raw(Varint()); }
+  std::string_view Raw(std::size_t size) {
+    if (!ok_ || size > rest_.size()) {
+      Fail();
+      return {};
+    }
+    const std::string_view raw(rest_.data(), size);
+    rest_.remove_prefix(size);
+    return raw;
+  }
+  std::string_view Rest() { return Raw(rest_.size()); }  // everything that is left
   // A count of things that take at least `least_bytes` each: fails if so many cannot be left.
   std::uint64_t CountOf(std::size_t least_bytes);
 

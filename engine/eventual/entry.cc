@@ -1,8 +1,11 @@
 #include "engine/eventual/entry.h"
 
 #include <algorithm>
+#include <array>
 #include <bitset>
 
+#include "engine/base/buffer_encoder.h"
+#include "engine/rows/field_codec.h"
 #include "engine/rows/row_version.h"
 
 namespace quorate {
@@ -43,34 +46,46 @@ WriteTag TagOf(const EventualWrite& write) {
   return write.expiry_ms == 0 ? WriteTag::kPut : WriteTag::kPutUntil;
 }
 
+// Calls `at_end` after the key, after `seen` and after the value.
+void EncodeWrite(const EventualWrite& write, auto& encoder, const auto& at_end) {
+  const WriteTag tag = TagOf(write);
+  const auto number = static_cast<std::uint8_t>(tag);
+  encoder.U8(static_cast<std::uint8_t>(write.seen.empty() ? number : number | kWriteHasSeen));
+  encoder.Bytes(write.key);
+  at_end();
+  EncodeVersion(write.replaced, encoder);
+  if (!write.seen.empty()) encoder.Bytes(write.seen);
+  at_end();
+  if (tag == WriteTag::kRefresh) EncodeVersion(write.value_version, encoder);
+  if (tag >= WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
+  if (write.value) encoder.Bytes(*write.value);
+  at_end();
+}
+
 }  // namespace
 
 std::string EncodeWrites(std::span<const EventualWrite> writes, WritePositions* positions) {
   REQUIRE(!HasKeyTwice(writes));
   if (writes.empty()) return {};
-  std::size_t bytes = 4;
-  for (const EventualWrite& write : writes)
-    bytes += write.key.size() + (write.value ? write.value->size() : 0) + write.seen.size() + 32;
+  ByteCounter sizer;
+  sizer.Varint(writes.size());
+  for (const EventualWrite& write : writes) EncodeWrite(write, sizer, [] {});
+  if (positions != nullptr) positions->reserve(writes.size());
   std::string out;
-  out.reserve(bytes);
-  Encoder encoder(out);
-  encoder.Varint(writes.size());
-  for (const EventualWrite& write : writes) {
-    REQUIRE(write.value.has_value() || write.expiry_ms == 0);
-    const WriteTag tag = TagOf(write);
-    const auto number = static_cast<std::uint8_t>(tag);
-    encoder.U8(static_cast<std::uint8_t>(write.seen.empty() ? number : number | kWriteHasSeen));
-    encoder.Bytes(write.key);
-    const std::size_t key_at = out.size() - write.key.size();
-    EncodeVersion(write.replaced, encoder);
-    if (!write.seen.empty()) encoder.Bytes(write.seen);
-    const std::size_t seen_at = out.size() - write.seen.size();
-    if (tag == WriteTag::kRefresh) EncodeVersion(write.value_version, encoder);
-    if (tag >= WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
-    if (tag != WriteTag::kDelete) encoder.Bytes(*write.value);
-    if (positions != nullptr)
-      positions->push_back({key_at, out.size() - write.value.value_or("").size(), seen_at});
-  }
+  AppendEncoded(out, sizer.bytes, [&](BufferEncoder encoder) {
+    encoder.Varint(writes.size());
+    for (const EventualWrite& write : writes) {
+      REQUIRE(write.value.has_value() || write.expiry_ms == 0);
+      std::array<std::size_t, 3> ends{};
+      std::size_t* end = ends.data();
+      EncodeWrite(write, encoder,
+                  [&] { *end++ = static_cast<std::size_t>(encoder.end() - out.data()); });
+      if (positions == nullptr) continue;
+      positions->push_back({ends[0] - write.key.size(), ends[2] - write.value.value_or("").size(),
+                            ends[1] - write.seen.size()});
+    }
+    return encoder;
+  });
   return out;
 }
 

@@ -150,24 +150,27 @@ const char* NameOf(Status status) {
 }
 
 std::string Encode(const Result& result) {
-  constexpr std::size_t kTypicalNumberBytes = 48;
-  std::size_t row_bytes = 0;
+  constexpr std::size_t kMaxNumberBytes = 10 * kMaxVarintBytes;  // of a step or a row
+  std::size_t bytes = 2;
   for (const StepResult& step : result.steps) {
+    bytes += kMaxNumberBytes + step.rest.size() + kMaxVarintBytes * step.leases.size();
     for (const KeyValue& row : step.rows)
-      row_bytes += row.key.size() + row.value.size() + kTypicalNumberBytes;
+      bytes += kMaxNumberBytes + row.key.size() + row.value.size();
   }
   std::string out;
-  if (row_bytes > 0) out.reserve(row_bytes);
-  FieldEncoder encoder{Encoder(out)};
-  encoder.Write(std::ranges::any_of(result.steps, [](auto& step) { return !step.rest.empty(); }));
-  encoder.Write(result.status);
-  for (const StepResult& step : result.steps) {
-    ResultFields(step, encoder);
-    encoder.out.Varint(step.rows.size());
-    for (const KeyValue& row : step.rows) RowFields(row, encoder);
-    encoder.out.Varint(step.leases.size());
-    for (const std::int64_t lease : step.leases) encoder.Write(lease);
-  }
+  AppendEncoded(out, bytes, [&result](BufferEncoder buffer) {
+    FieldWriter<BufferEncoder> encoder{buffer};
+    encoder.Write(std::ranges::any_of(result.steps, [](auto& step) { return !step.rest.empty(); }));
+    encoder.Write(result.status);
+    for (const StepResult& step : result.steps) {
+      ResultFields(step, encoder);
+      encoder.out.Varint(step.rows.size());
+      for (const KeyValue& row : step.rows) RowFields(row, encoder);
+      encoder.out.Varint(step.leases.size());
+      for (const std::int64_t lease : step.leases) encoder.Write(lease);
+    }
+    return encoder.out;
+  });
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "engine/rows/row.h"
 
+#include "engine/base/buffer_encoder.h"
 #include "engine/rows/row_version.h"
 
 namespace quorate {
@@ -14,11 +15,8 @@ RowView StubOf(RowView row) {
 std::string EncodeRow(const RowView& row) {
   REQUIRE((row.flags & ~kRowFlags) == 0);
   REQUIRE(!row.tombstone() || (row.value.empty() && row.expiry_ms == 0));
-  std::string out;
-  constexpr std::size_t kHeaderBytes = 8;  // as long as indexes are small
-  if (row.value.size() + kHeaderBytes > out.capacity())
-    out.reserve(row.value.size() + (row.flags == 0 ? 24 : 56 + row.seen.size()));
-  Encoder encoder(out);
+  char numbers[16 * kMaxVarintBytes];
+  BufferEncoder encoder(numbers);
   EncodeVersion(row.version, encoder);
   encoder.Varint(row.expiry_ms);
   encoder.Varint(row.flags);
@@ -29,9 +27,21 @@ std::string EncodeRow(const RowView& row) {
       encoder.Varint(static_cast<std::uint64_t>(number));
   }
   if ((row.flags & kRowRefreshed) != 0) EncodeVersion(row.refreshed, encoder);
-  if ((row.flags & kRowSeen) != 0) encoder.Bytes(row.seen);
-  if ((row.flags & kRowLate) != 0) encoder.Bytes(row.late_rank);
-  encoder.Raw(row.value);
+  const std::string_view head(numbers, static_cast<std::size_t>(encoder.end() - numbers));
+  const auto bytes_if = [&row](std::uint32_t flag, std::string_view field) {
+    return (row.flags & flag) == 0 ? 0 : kMaxVarintBytes + field.size();
+  };
+  std::string out;
+  AppendEncoded(out,
+                head.size() + bytes_if(kRowSeen, row.seen) + bytes_if(kRowLate, row.late_rank) +
+                    row.value.size(),
+                [&](BufferEncoder whole) {
+                  whole.Raw(head);
+                  if ((row.flags & kRowSeen) != 0) whole.Bytes(row.seen);
+                  if ((row.flags & kRowLate) != 0) whole.Bytes(row.late_rank);
+                  whole.Raw(row.value);
+                  return whole;
+                });
   return out;
 }
 

@@ -236,11 +236,10 @@ void RespWriter::Integer(std::int64_t number) {
 }
 
 void RespWriter::Header(char kind, std::size_t count) {
-  char text[24];
-  const std::to_chars_result end = std::to_chars(text, text + sizeof(text), count);
-  out_.push_back(kind);
-  out_.append(text, end.ptr);
-  out_.append(kLineEnd);
+  char text[24] = {kind};
+  char* end = std::to_chars(text + 1, text + sizeof(text) - kLineEnd.size(), count).ptr;
+  for (const char c : kLineEnd) *end++ = c;
+  out_.append(text, static_cast<std::size_t>(end - text));
 }
 
 void RespWriter::Bulk(std::string_view bytes) {

@@ -1,0 +1,54 @@
+// engine/base/buffer_encoder.h — writes what `Encoder` writes, into space that was sized beforehand.
+//
+// Model: `Encoder` checks its string's capacity for each byte, which is most of the cost of a small row or result.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <string>
+#include <string_view>
+
+#include "engine/base/bytes.h"
+#include "engine/base/check.h"
+
+namespace quorate {
+
+inline constexpr std::size_t kMaxVarintBytes = 10;
+
+class BufferEncoder {
+ public:
+  explicit BufferEncoder(char* at) : at_(at) {}
+
+  void U8(std::uint8_t v) { *at_++ = static_cast<char>(v); }
+  void Varint(std::uint64_t v) {
+    if (v < 0x80) return U8(static_cast<std::uint8_t>(v));
+    at_ = LongVarint(at_, v);
+  }
+  void Bytes(std::string_view bytes) {
+    Varint(bytes.size());
+    Raw(bytes);
+  }
+  void Raw(std::string_view bytes) {
+    if (!bytes.empty()) std::memcpy(at_, bytes.data(), bytes.size());
+    at_ += bytes.size();
+  }
+  const char* end() const { return at_; }
+
+ private:
+  static char* LongVarint(char* at, std::uint64_t v);
+
+  char* at_;
+};
+
+// `write` gets an encoder at the end of `out`, and returns it. Requires: it writes at most `max_bytes`.
+template <class Write>
+void AppendEncoded(std::string& out, std::size_t max_bytes, const Write& write) {
+  const std::size_t begin = out.size();
+  out.append(max_bytes, '\0');
+  const BufferEncoder encoder = write(BufferEncoder(out.data() + begin));
+  const auto end = static_cast<std::size_t>(encoder.end() - out.data());
+  INVARIANT(end <= out.size());
+  out.erase(end);
+}
+
+}  // namespace quorate
