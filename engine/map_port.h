@@ -68,13 +68,18 @@ struct ReadablePage {
 
 // A *summary* (rows/row.h) is a row without its value. It is enough to replace or delete the row.
 enum class ReadNeed : std::uint8_t { kValue, kSummary };
-struct RowOrSummary {
-  std::optional<std::string> bytes;  // nullopt: absent
+// The bytes are valid until the next call of the store.
+struct LentRow {
+  std::optional<std::string_view> bytes;  // nullopt: absent
   bool is_summary = false;
 };
-inline absl::StatusOr<RowOrSummary> AsRow(absl::StatusOr<std::optional<std::string>> row) {
-  if (!row.ok()) return row.status();
-  return RowOrSummary{*std::move(row)};
+// For a row that is not in the store's memory: `copy` takes its bytes.
+inline absl::StatusOr<LentRow> LendCopy(absl::StatusOr<std::optional<std::string>> read,
+                                        std::string& copy) {
+  if (!read.ok()) return read.status();
+  std::optional<std::string>& row = *read;
+  if (!row) return LentRow{};
+  return LentRow{copy = std::move(*row)};
 }
 
 // Of a read: the disk has failed to deliver the bytes, which may be intact. Bytes that are wrong are DataLoss.
@@ -114,10 +119,11 @@ class MapPort {
     if (page->more) end = page->rows.back().key + '\0';
     return ReadablePage{std::move(page->rows), end, end};
   }
-  // Of Table::kRow. The store chooses which of the two it returns, so no result may depend on that.
-  virtual absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
-                                                    std::string_view key) const {
-    return AsRow(Get(space, Table::kRow, key));
+  // Of Table::kRow. For ReadNeed::kSummary the store chooses which of the two it returns, so no result may depend on that.
+  // It may put the bytes into `copy`.
+  virtual absl::StatusOr<LentRow> Lend(const MapSpace& space, std::string_view key,
+                                       ReadNeed /*need*/, std::string& copy) const {
+    return LendCopy(Get(space, Table::kRow, key), copy);
   }
   // A hint, without any effect that could be seen: these rows of Table::kRow are about to be read.
   virtual void Prefetch(const MapSpace& /*space*/, std::span<const std::string_view> /*keys*/,

@@ -73,7 +73,7 @@ struct KvPage {
   bool more = false;        // the limit ended it, not the range
 };
 
-// Appends a few bytes that can stand for the row in `GetOrSummary`. false: the row has no summary.
+// Appends a few bytes that can stand for the row in `Lend`. false: the row has no summary.
 using Summarizer =
     std::function<bool(std::string_view key, std::string_view value, std::string& summary)>;
 // `value` is nullopt if the key is absent.
@@ -117,9 +117,10 @@ class Kv : public KvReader {
   virtual absl::Status Sync() = 0;
   // Lets a store with a cache keep the summary of a row whose value it evicts.
   virtual void SetSummarizer(const Summarizer& /*summarizer*/) {}
-  // The row's summary if only that is in memory, otherwise the row.
-  virtual absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const {
-    return AsRow(Get(key));
+  // As `MapPort::Lend`. It returns a summary if that is enough, and only that is in memory.
+  virtual absl::StatusOr<LentRow> Lend(std::string_view key, ReadNeed /*need*/,
+                                       std::string& copy) const {
+    return LendCopy(Get(key), copy);
   }
   // A hint: these rows are about to be read.
   virtual void Prefetch(std::span<const std::string_view> /*keys*/, ReadNeed /*need*/) const {}

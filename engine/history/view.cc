@@ -20,16 +20,22 @@ bool View::VisitCurrent(std::string_view key, std::string_view stored, Visitor v
 }
 
 void View::VisitOne(std::string_view key, std::int64_t revision, Visitor visit) const {
-  RowOverlay::Slot scratch;
-  const absl::StatusOr<const RowOverlay::Slot*> slot = rows_.Peek(key, scratch);
-  if (!slot.ok()) return table_.Fail(slot.status());
-  const std::string_view current = (*slot)->present() ? std::string_view((*slot)->stored()) : "";
+  std::string copy;
+  const absl::StatusOr<std::string_view> lent = rows_.Peek(key, copy);
+  if (!lent.ok()) return table_.Fail(lent.status());
+  // Reading the past calls the store again.
+  if (revision != kCurrent) copy = std::string(*lent);
+  const std::string_view stored = revision == kCurrent ? *lent : copy;
+  RowView row;
+  if (!stored.empty() && !table_.Expect(DecodeRow(stored, row))) return;
+  const bool is_present =
+      !stored.empty() && !row.tombstone() && !IsOver(row.expiry_ms, rows_.date_ms());
   const std::optional<std::string> past =
-      revision == kCurrent ? std::nullopt : past_.Find(key, revision, current);
+      revision == kCurrent ? std::nullopt : past_.Find(key, revision, is_present ? stored : "");
   if (past) {
     VisitPast(key, *past, visit);
-  } else if (!current.empty()) {
-    VisitCurrent(key, current, visit);
+  } else if (is_present) {
+    visit(key, &row);
   }
 }
 

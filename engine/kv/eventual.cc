@@ -68,6 +68,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   // What is over when the write is made was not there for it.
   const std::uint64_t date_ms = std::max(meta_.expired_before, MillisOf(Stamp(version.ord)));
   RowOverlay rows(*map_, space_, date_ms);
+  rows.NeverFlush();
   EventualWrites writes;
   std::string txn_reply;
   std::list<std::string> refreshed_values;

@@ -57,11 +57,15 @@ class QuerySource final : public TxnSource {
         limits_(*context.limits) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
-    if (absl::Status loaded = rows_.Load(key, last_); !loaded.ok()) return loaded;
-    SOMETIMES(
-        meta_.mode.mode == Mode::kEventual && !last_.present() && last_.SizeUnder(key).rows > 0,
-        "expiry.hidden_by_the_date");
-    return TxnRow{last_.value(), last_.version(), last_.expiry_ms()};
+    const absl::StatusOr<std::string_view> stored = rows_.Peek(key, last_);
+    if (!stored.ok()) return stored.status();
+    if (stored->empty()) return TxnRow{};
+    RowView row;
+    if (!DecodeRow(*stored, row)) return absl::DataLossError("a stored row is malformed");
+    const bool has_expired = IsOver(row.expiry_ms, rows_.date_ms());
+    SOMETIMES(has_expired && meta_.mode.mode == Mode::kEventual, "expiry.hidden_by_the_date");
+    if (has_expired || row.tombstone()) return TxnRow{};
+    return TxnRow{row.value, row.version, row.expiry_ms};
   }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                            std::string_view to) override {
@@ -100,7 +104,7 @@ class QuerySource final : public TxnSource {
   TombstoneRuns* const runs_;
   const std::size_t page_rows_;
   const KvLimits& limits_;
-  RowOverlay::Slot last_;
+  std::string last_;
   RangeKeys keys_;
 };
 

@@ -71,9 +71,9 @@ absl::StatusOr<MapPage> DamageTrap::Scan(const MapSpace& space, Table table, std
   return page;
 }
 
-absl::StatusOr<RowOrSummary> DamageTrap::GetOrSummary(const MapSpace& space,
-                                                      std::string_view key) const {
-  absl::StatusOr<RowOrSummary> row = store_.GetOrSummary(space, key);
+absl::StatusOr<LentRow> DamageTrap::Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                                         std::string& copy) const {
+  absl::StatusOr<LentRow> row = store_.Lend(space, key, need, copy);
   if (row.ok()) return row;
   if (IsReadError(row.status())) NoteFailedRead(space, {Table::kRow, std::string(key)});
   Check(space, row.status());

@@ -32,8 +32,8 @@ class DamageTrap final : public MapPort {
                                                  std::string_view key) const override;
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;
-  absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
-                                            std::string_view key) const override;
+  absl::StatusOr<LentRow> Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                               std::string& copy) const override;
   // The view must not be read after the trap is gone.
   absl::StatusOr<std::unique_ptr<MapReader>> Pin(const MapSpace& space) const override;
   absl::StatusOr<std::unique_ptr<MapReader>> PinForSnapshot(const MapSpace& space) const;

@@ -7,47 +7,71 @@
 #include "engine/rows/scan.h"
 
 namespace quorate {
+namespace {
+
+constexpr std::size_t kMaxBlockSlots = 256;
+
+}  // namespace
 
 absl::StatusOr<RowOverlay::Slot*> RowOverlay::Find(std::string_view key, ReadNeed need) {
   const bool needs_value = need == ReadNeed::kValue || is_tracking_;  // for the undo record
   bool is_new = false;
   Slot* const slot = index_.FindOrAdd(key, [&] {
     is_new = true;
-    slots_.emplace_back().first = key;
-    return &slots_.back().second;
+    return &NewSlot(key);
   });
   if (!is_new && !(needs_value && slot->is_summary_)) return slot;
   SOMETIMES(!is_new, "kv.value_read_after_summary");
-  absl::Status loaded =
-      needs_value ? Load(key, *slot) : Take(map_.GetOrSummary(space_, key), *slot);
-  if (!loaded.ok()) return loaded;
+  if (absl::Status loaded = Load(needs_value ? ReadNeed::kValue : need, *slot); !loaded.ok())
+    return loaded;
   return slot;
 }
 
-absl::Status RowOverlay::Load(std::string_view key, Slot& slot) const {
-  return Take(AsRow(map_.Get(space_, Table::kRow, key)), slot);
+void RowOverlay::Reserve(std::size_t keys) {
+  index_.Reserve(keys);
+  const bool has_space = !blocks_.empty() && blocks_.back().size() < blocks_.back().capacity();
+  if (keys > 0 && !has_space) blocks_.emplace_back().reserve(std::min(keys, kMaxBlockSlots));
+  if (slots_.empty()) slots_.reserve(keys);
 }
 
-absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const {
-  if (!stored.ok()) return stored.status();
+RowOverlay::Slot& RowOverlay::NewSlot(std::string_view key) {
+  if (!free_slots_.empty()) {
+    slots_.push_back(free_slots_.back());
+    free_slots_.pop_back();
+  } else {
+    if (blocks_.empty() || blocks_.back().size() == blocks_.back().capacity())
+      blocks_.emplace_back().reserve(std::min(slots_.size() + 1, kMaxBlockSlots));
+    slots_.push_back(&blocks_.back().emplace_back());
+  }
+  slots_.back()->key_ = key;
+  return *slots_.back();
+}
+
+absl::Status RowOverlay::Load(ReadNeed need, Slot& slot) const {
+  std::string copy;
+  const absl::StatusOr<LentRow> lent = map_.Lend(space_, slot.key_, need, copy);
+  if (!lent.ok()) return lent.status();
+  const std::optional<std::string_view> stored = lent->bytes;
   slot.kind_ = Slot::Kind::kNone;
-  slot.is_summary_ = stored->is_summary;
-  if (!stored->bytes) return absl::OkStatus();
-  if (stored->is_summary) {
-    RowSummary summary;
-    const bool is_summary = DecodeRowSummary(*stored->bytes, summary);
+  slot.is_summary_ = stored && need == ReadNeed::kSummary;
+  if (!stored) return absl::OkStatus();
+  RowSummary summary;
+  if (lent->is_summary) {
+    const bool is_summary = DecodeRowSummary(*stored, summary);
     INVARIANT(is_summary);
-    Take(summary.row, slot);
-    slot.CopyHeaderBytes(summary.row);
+  } else if (!DecodeRow(*stored, summary.row)) {
+    return absl::DataLossError("a stored row is malformed");
+  }
+  Take(summary.row, slot);
+  slot.CopyHeaderBytes(summary.row);
+  if (lent->is_summary) {
     slot.value_bytes_ = summary.value_bytes;
     slot.digest_was_ = summary.digest;
-    return absl::OkStatus();
+  } else if (!slot.is_summary_) {
+    slot.stored_ = *stored;
+  } else if (is_flushed_) {
+    slot.digest_was_ = DigestOfMapRow(Table::kRow, slot.key_, *stored);
   }
-  slot.stored_ = *std::move(stored->bytes);
-  RowView row;
-  if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
-  Take(row, slot);
-  slot.CopyHeaderBytes(row);
   return absl::OkStatus();
 }
 
@@ -109,12 +133,13 @@ std::optional<PendingRow> RowOverlay::FirstPending(std::string_view from) const 
   return PendingRow{first->first, first->second->stored_};
 }
 
-absl::StatusOr<const RowOverlay::Slot*> RowOverlay::Peek(std::string_view key,
-                                                         Slot& scratch) const {
+absl::StatusOr<std::string_view> RowOverlay::Peek(std::string_view key, std::string& copy) const {
   const Slot* const own = slots_.empty() ? nullptr : index_.Find(key);
-  if (own != nullptr && !own->is_summary_) return own;
-  if (absl::Status loaded = Load(key, scratch); !loaded.ok()) return loaded;
-  return &scratch;
+  if (own != nullptr && !own->is_summary_) return std::string_view(own->stored_);
+  const absl::StatusOr<LentRow> lent = map_.Lend(space_, key, ReadNeed::kValue, copy);
+  if (!lent.ok()) return lent.status();
+  if (lent->bytes == std::string_view()) return absl::DataLossError("a stored row is malformed");
+  return lent->bytes.value_or("");
 }
 
 std::span<RowOverlay::Undo> RowOverlay::EndTracking() {
@@ -124,9 +149,15 @@ std::span<RowOverlay::Undo> RowOverlay::EndTracking() {
 }
 
 void RowOverlay::ForgetUnchanged() {
-  slots_.remove_if([](const auto& slot) { return !slot.second.changed_; });
   index_.Clear();
-  for (auto& kept : slots_) index_.FindOrAdd(kept.first, [&kept] { return &kept.second; });
+  for (Slot* const slot : std::exchange(slots_, {})) {
+    if (slot->changed_) {
+      slots_.push_back(index_.FindOrAdd(slot->key_, [slot] { return slot; }));
+      continue;
+    }
+    std::exchange(*slot, {});  // an assignment would keep the memory of its strings
+    free_slots_.push_back(slot);
+  }
 }
 
 // What `slot.stored_` holds.
@@ -193,9 +224,9 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
 void RowOverlay::AdvanceTo(std::uint64_t date_ms) {
   REQUIRE(date_ms >= date_ms_);
   date_ms_ = date_ms;
-  for (auto& [key, slot] : slots_) {
-    if (slot.kind_ == Slot::Kind::kRow && IsOver(slot.expiry_ms_, date_ms))
-      slot.kind_ = Slot::Kind::kOver;
+  for (Slot* const slot : slots_) {
+    if (slot->kind_ == Slot::Kind::kRow && IsOver(slot->expiry_ms_, date_ms))
+      slot->kind_ = Slot::Kind::kOver;
   }
 }
 
@@ -214,9 +245,9 @@ absl::StatusOr<std::vector<std::string>> RowOverlay::OverBetween(std::string_vie
                                                                  std::size_t most,
                                                                  std::string_view first) const {
   std::vector<std::string> found;  // as keys of Table::kExpiry
-  for (const auto& [key, slot] : slots_) {
-    if (!slot.changed_ || slot.expiry_ms_ == 0) continue;
-    std::string listed = ExpiryKey(slot.expiry_ms_, key);
+  for (const Slot* const slot : slots_) {
+    if (!slot->changed_ || slot->expiry_ms_ == 0) continue;
+    std::string listed = ExpiryKey(slot->expiry_ms_, slot->key_);
     if (listed >= from && (to.empty() || listed < to)) found.push_back(std::move(listed));
   }
   std::size_t stored = 0;
@@ -242,10 +273,13 @@ absl::StatusOr<std::vector<std::string>> RowOverlay::OverBetween(std::string_vie
 }
 
 void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
+  REQUIRE(is_flushed_);
   changes.reserve(changes.size() + slots_.size() + 2);
   meta.size += growth_;
   growth_ = {};
-  for (auto& [key, slot] : slots_) {
+  for (Slot* const used : slots_) {
+    Slot& slot = *used;
+    const std::string_view key = slot.key_;
     if (!slot.changed_) continue;
     meta.row_digest -= slot.digest_was_;
     if (slot.was_stored_) --meta.row_count;
@@ -266,6 +300,8 @@ void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
     change.value = std::move(slot.stored_);
   }
   slots_.clear();
+  free_slots_.clear();
+  blocks_.clear();
   index_.Clear();
   ordered_.reset();
 }

@@ -101,6 +101,7 @@ class RowOverlay {
     }
 
     enum class Kind : std::uint8_t { kNone, kRow, kTombstone, kOver };
+    std::string_view key_;
     Kind kind_ = Kind::kNone;
     bool changed_ = false;
     bool has_undo_ = false;
@@ -132,7 +133,9 @@ class RowOverlay {
     if (keys.size() > 1) map_.Prefetch(space_, keys, is_tracking_ ? ReadNeed::kValue : need);
   }
   // So many more keys are about to be found.
-  void Reserve(std::size_t keys) { index_.Reserve(keys); }
+  void Reserve(std::size_t keys);
+  // It will not be flushed, so it needs no digests of the rows that it finds.
+  void NeverFlush() { is_flushed_ = false; }
   // The first present key with from <= key < to; `to` empty: no upper bound.
   absl::StatusOr<std::optional<std::string>> FirstKey(std::string_view from,
                                                       std::string_view to) const;
@@ -142,10 +145,8 @@ class RowOverlay {
       absl::FunctionRef<bool(std::string_view key, const RowView& row, bool is_present)>;
   absl::Status ForEachStored(std::string_view from, std::string_view to, MapLimit first_page,
                              Visitor visit) const;
-  // The row as the map has it, without keeping it.
-  absl::Status Load(std::string_view key, Slot& slot) const;
-  // The row as of now: the overlay's own, or else `scratch` with what the map has.
-  absl::StatusOr<const Slot*> Peek(std::string_view key, Slot& scratch) const;
+  // The stored row as of now, without keeping it; empty if there is none. Valid until the next call of the overlay or the map.
+  absl::StatusOr<std::string_view> Peek(std::string_view key, std::string& copy) const;
   // For a merged walk over the stored and the changed rows.
   absl::StatusOr<MapPage> ScanStored(std::string_view from, std::optional<std::string_view> to,
                                      MapLimit limit) const {
@@ -198,8 +199,8 @@ class RowOverlay {
   // Calls `act(key, slot)` for each row that was changed.
   template <class Act>
   void ForEachChanged(const Act& act) const {
-    for (const auto& [key, slot] : slots_) {
-      if (slot.changed_) act(key, slot);
+    for (const Slot* const slot : slots_) {
+      if (slot->changed_) act(slot->key_, *slot);
     }
   }
 
@@ -207,7 +208,8 @@ class RowOverlay {
   void Flush(std::vector<MapChange>& changes, KvMeta& meta);
 
  private:
-  absl::Status Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const;
+  Slot& NewSlot(std::string_view key);
+  absl::Status Load(ReadNeed need, Slot& slot) const;
   void Take(const RowView& row, Slot& slot) const;
   void BeforeChange(std::string_view key, Slot& slot);
   void BeforeFirstChange(std::string_view key, Slot& slot);
@@ -216,7 +218,10 @@ class RowOverlay {
   const MapPort& map_;
   const MapSpace& space_;
   std::uint64_t date_ms_;
-  std::list<std::pair<std::string_view, Slot>> slots_;  // in the order of their first use
+  std::vector<std::vector<Slot>> blocks_;  // none grows beyond its capacity, so slots stay in place
+  std::vector<Slot*> slots_;               // in the order of their first use
+  std::vector<Slot*> free_slots_;
+  bool is_flushed_ = true;
   KeyIndex<Slot*> index_;
   // The changed slots in key order, kept from the first FirstKey on.
   mutable std::optional<absl::btree_map<std::string_view, const Slot*>> ordered_;

@@ -51,12 +51,13 @@ absl::StatusOr<std::optional<std::string>> CheckedKv::Get(std::string_view key) 
   return GetBoth({backend(), reference_, reference_.corrupt_keys()}, key);
 }
 
-absl::StatusOr<RowOrSummary> CheckedKv::GetOrSummary(std::string_view key) const {
-  if (reference_.corrupt_keys().contains(std::string(key))) return AsRow(Get(key));
-  absl::StatusOr<RowOrSummary> row = backend().GetOrSummary(key);
+absl::StatusOr<LentRow> CheckedKv::Lend(std::string_view key, ReadNeed need,
+                                        std::string& copy) const {
+  if (reference_.corrupt_keys().contains(std::string(key))) return LendCopy(Get(key), copy);
+  absl::StatusOr<LentRow> row = backend().Lend(key, need, copy);
   if (NeedsDisk(row.status())) return row;
   std::optional<std::string> expected = *reference_.Get(key);
-  if (row.ok() && row->is_summary && expected) {
+  if (row.ok() && row->is_summary && need == ReadNeed::kSummary && expected) {
     SOMETIMES(true, "buffer.summary_read");
     std::string summary;
     if (summarizer_(key, *expected, summary)) expected = std::move(summary);

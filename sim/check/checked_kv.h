@@ -25,7 +25,7 @@ class CheckedKv : public Kv {
       : verdicts_(verdicts), name_(std::move(name)), reference_(reference) {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const final;
-  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const final;
+  absl::StatusOr<LentRow> Lend(std::string_view key, ReadNeed need, std::string& copy) const final;
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const final {
     backend().Prefetch(keys, need);
   }

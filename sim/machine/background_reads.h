@@ -82,9 +82,10 @@ class SimBackgroundReads {
 
   void CheckCached(const auto& rows) const {
     const RowCache& cache = store_.buffer.cache();
+    std::string copy;
     for (const auto& [key, value] : rows) {
       if (cache.Peek(key, HashOfKey(key)) != nullptr || cache.FindSummary(key))
-        store_.checked.GetOrSummary(key).IgnoreError();
+        store_.checked.Lend(key, ReadNeed::kSummary, copy).IgnoreError();
     }
   }
 

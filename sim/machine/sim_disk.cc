@@ -578,6 +578,7 @@ static void TellMapRead(Shared& shared, Invariants& watch, NodeId node, bool is_
 template <class Read>
 auto SimMap::ReadRow(const MapSpace& space, Table table, std::string_view key,
                      const Read& read) const {
+  EndLoan();
   if (table == Table::kRow && disk_.corrupts()) {
     disk_.MaybeCorrupt(disk_.map, TablePrefix(space, table) + std::string(key), std::nullopt);
   }
@@ -600,18 +601,30 @@ absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Ta
 }
 
 // Nodes with an odd ID get a summary of every row, so replicas diverge if a result depends on it.
-absl::StatusOr<RowOrSummary> SimMap::GetOrSummary(const MapSpace& space,
-                                                  std::string_view key) const {
-  absl::StatusOr<RowOrSummary> row =
-      ReadRow(space, Table::kRow, key, [&] { return store_.GetOrSummary(space, key); });
-  if (!row.ok() || !row->bytes || row->is_summary || node_.value() % 2 == 0) return row;
+absl::StatusOr<LentRow> SimMap::Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                                     std::string& /*copy*/) const {
+  std::string copy;
+  absl::StatusOr<LentRow> row =
+      ReadRow(space, Table::kRow, key, [&] { return store_.Lend(space, key, need, copy); });
+  if (!row.ok() || !row->bytes) return row;
   std::string summary;
-  if (!AppendRowSummary(key, *row->bytes, summary)) return row;
-  return RowOrSummary{.bytes = std::move(summary), .is_summary = true};
+  if (need == ReadNeed::kSummary && !row->is_summary && node_.value() % 2 == 1 &&
+      AppendRowSummary(key, *row->bytes, summary))
+    *row = {.bytes = summary, .is_summary = true};
+  lent_.assign(row->bytes->begin(), row->bytes->end());
+  row->bytes = {lent_.data(), lent_.size()};
+  return row;
+}
+
+void SimMap::EndLoan() const {
+  // Not memset, which the compiler would drop before the memory is freed.
+  if (!lent_.empty()) explicit_bzero(lent_.data(), lent_.size());
+  lent_ = std::vector<char>();
 }
 
 absl::StatusOr<MapPage> SimMap::Scan(const MapSpace& space, Table table, std::string_view from,
                                      std::optional<std::string_view> to, MapLimit limit) const {
+  EndLoan();
   if (table == Table::kRow && disk_.corrupts()) {
     const std::string prefix = TablePrefix(space, table);
     const std::string first = prefix + std::string(from);
@@ -647,6 +660,7 @@ bool SimMap::Damaged(const MapSpace& space, Table table,
 }
 
 absl::Status SimMap::Write(const MapSpace& space, std::span<const MapChange> changes) {
+  EndLoan();
   breaker_.Pass(/*in_state_machine=*/true);
   if (disk_.MapWriteFails()) disk_.map.FailNextWrite(Injected("injected: map write failed"));
   absl::Status written = store_.Write(space, changes);
@@ -656,6 +670,7 @@ absl::Status SimMap::Write(const MapSpace& space, std::span<const MapChange> cha
 }
 
 absl::Status SimMap::Drop(const MapSpace& space) {
+  EndLoan();
   breaker_.Pass(/*in_state_machine=*/true);
   return store_.Drop(space);
 }

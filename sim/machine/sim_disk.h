@@ -288,10 +288,11 @@ class SimMap final : public MapPort {
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override;
-  absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
-                                            std::string_view key) const override;
+  absl::StatusOr<LentRow> Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                               std::string& copy) const override;
   void Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
                 ReadNeed need) const override {
+    EndLoan();
     store_.Prefetch(space, keys, need);
   }
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
@@ -319,6 +320,8 @@ class SimMap final : public MapPort {
   // Injects corruption before `read`, and tells the checkers what came of it.
   template <class Read>
   auto ReadRow(const MapSpace& space, Table table, std::string_view key, const Read& read) const;
+  // Overwrites and frees the row that was lent last, so that a view of it fails.
+  void EndLoan() const;
   bool Damaged(const MapSpace& space, Table table, const absl::StatusOr<MapPage>& page) const;
 
   Shared& shared_;
@@ -328,6 +331,7 @@ class SimMap final : public MapPort {
   MapStore store_;
   Breaker& breaker_;
   std::deque<Flush> flushes_;
+  mutable std::vector<char> lent_;
 };
 
 }  // namespace quorate::sim

@@ -10,8 +10,6 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMaxPrefetchBytes = std::size_t{4} << 20;
-// A larger cached value is cheaper to summarize than to copy.
-constexpr std::size_t kMinSummarizedBytes = 1024;
 constexpr std::size_t kMaxReadAheadBytes = std::size_t{16} << 20;
 
 std::optional<std::string> CopyOfValue(const PackedRow& row) {
@@ -77,17 +75,14 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key)
   return GetUncached(key, ReadNeed::kValue);
 }
 
-absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) const {
-  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key))) {
-    const std::string_view value = row->value().value_or("");
-    if (std::string summary; value.size() >= kMinSummarizedBytes && cache_.summarizer() &&
-                             cache_.summarizer()(key, value, summary))
-      return RowOrSummary{.bytes = std::move(summary), .is_summary = true};
-    return RowOrSummary{CopyOfValue(*row)};
+absl::StatusOr<LentRow> BufferedKv::Lend(std::string_view key, ReadNeed need,
+                                         std::string& copy) const {
+  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key))) return LentRow{row->value()};
+  if (need == ReadNeed::kSummary) {
+    if (const OptionalBytes summary = cache_.FindSummary(key))
+      return LentRow{.bytes = summary, .is_summary = true};
   }
-  if (const OptionalBytes summary = cache_.FindSummary(key))
-    return RowOrSummary{.bytes = std::string(*summary), .is_summary = true};
-  return AsRow(GetUncached(key, ReadNeed::kSummary));
+  return LendCopy(GetUncached(key, need), copy);
 }
 
 // If the cache has no row of a key, neither has a layer, so a sync that runs meanwhile does not change what the disk has under it.

@@ -31,7 +31,8 @@ class BufferedKv final : public Kv {
   ~BufferedKv() override;
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override;
-  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const override;
+  absl::StatusOr<LentRow> Lend(std::string_view key, ReadNeed need,
+                               std::string& copy) const override;
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override;
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override;

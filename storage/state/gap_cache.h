@@ -45,8 +45,9 @@ class GapCache final : public Kv {
   }
   absl::Status Sync() override { return kv_.Sync(); }
   void SetSummarizer(const Summarizer& summarizer) override { kv_.SetSummarizer(summarizer); }
-  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const override {
-    return kv_.GetOrSummary(key);
+  absl::StatusOr<LentRow> Lend(std::string_view key, ReadNeed need,
+                               std::string& copy) const override {
+    return kv_.Lend(key, need, copy);
   }
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override {
     kv_.Prefetch(keys, need);

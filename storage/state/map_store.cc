@@ -194,12 +194,15 @@ absl::StatusOr<std::optional<std::string>> MapStore::Get(const MapSpace& space, 
   return GetRow(*kv_, seed_, KeyOf(space, table, key));
 }
 
-absl::StatusOr<RowOrSummary> MapStore::GetOrSummary(const MapSpace& space,
-                                                    std::string_view key) const {
+absl::StatusOr<LentRow> MapStore::Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                                       std::string& copy) const {
   const std::string_view whole = KeyOf(space, Table::kRow, key);
-  absl::StatusOr<RowOrSummary> row = kv_->GetOrSummary(whole);
-  if (row.ok() && row->bytes && !row->is_summary && !RemoveSeal(whole, *row->bytes, seed_))
-    row = RowLoss(whole);
+  absl::StatusOr<LentRow> row = kv_->Lend(whole, need, copy);
+  if (!row.ok() || row->is_summary) return row;
+  std::optional<std::string_view>& bytes = row->bytes;
+  if (!bytes) return row;
+  bytes = Unseal(whole, *bytes, seed_);
+  if (!bytes) row = RowLoss(whole);
   return row;
 }
 

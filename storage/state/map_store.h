@@ -25,8 +25,8 @@ class MapStore final : public MapPort {
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override;
-  absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
-                                            std::string_view key) const override;
+  absl::StatusOr<LentRow> Lend(const MapSpace& space, std::string_view key, ReadNeed need,
+                               std::string& copy) const override;
   void Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
                 ReadNeed need) const override;
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,

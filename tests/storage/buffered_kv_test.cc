@@ -54,6 +54,11 @@ bool SummarizeAsHead(std::string_view /*key*/, std::string_view value, std::stri
 
 std::string NumberedKey(std::uint64_t number) { return absl::StrCat("key:", number); }
 
+bool CanReplace(const Kv& kv, std::string_view key) {
+  std::string copy;
+  return kv.Lend(key, ReadNeed::kSummary, copy)->bytes.has_value();
+}
+
 class RandomCalls {
  public:
   RandomCalls(std::uint64_t seed, std::size_t cache_bytes) : seed_(seed), kv_(disk_, cache_bytes) {
@@ -112,7 +117,10 @@ class RandomCalls {
   void Read() {
     const std::string key = Key();
     std::optional<std::string> expected = *model_.Get(key);
-    const RowOrSummary found = *(Draw(3) == 0 ? AsRow(kv_.Get(key)) : kv_.GetOrSummary(key));
+    std::string copy;
+    const LentRow found =
+        *(Draw(3) == 0 ? LendCopy(kv_.Get(key), copy)
+                       : kv_.Lend(key, Draw(4) == 0 ? ReadNeed::kValue : ReadNeed::kSummary, copy));
     if (found.is_summary) {
       ++summaries_read_;
       std::string summary;
@@ -221,7 +229,7 @@ class LargerThanTheCache : public testing::Test {
 };
 
 TEST_F(LargerThanTheCache, SummariesSpareMostOverwritesARead) {
-  for (std::uint64_t i = 0; i < kKeys; ++i) ASSERT_TRUE(kv_.GetOrSummary(NumberedKey(i))->bytes);
+  for (std::uint64_t i = 0; i < kKeys; ++i) ASSERT_TRUE(CanReplace(kv_, NumberedKey(i)));
   EXPECT_LT(disk_.reads, kKeys / 20);
 }
 
@@ -253,7 +261,7 @@ TEST_F(LargerThanTheCache, ARangeDeleteHidesRowsAndSummariesDuringAndAfterItsSwe
     EXPECT_EQ(*kv_.Get("key:19999"), "new");
     for (std::uint64_t i = 0; i < kKeys - 1; i += 7) {
       const std::string key = NumberedKey(i);
-      ASSERT_EQ(kv_.GetOrSummary(key)->bytes.has_value(), !key.starts_with("key:1")) << key;
+      ASSERT_EQ(CanReplace(kv_, key), !key.starts_with("key:1")) << key;
     }
     ASSERT_TRUE(kv_.Write({KvPut{"other", "value"}}).ok());
   }
