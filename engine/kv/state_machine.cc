@@ -667,7 +667,7 @@ absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64
                              meta_, &tombstone_runs_)
                : AnswerQuery(view, limits_, rows, meta_);
   if (!reply.ok()) return reply.status();
-  return Payload(*std::move(reply));
+  return Payload::AfterSpace(*std::move(reply), 0);  // it rarely needs a digest
 }
 
 absl::StatusOr<TxnResult> StateMachine::Answer(const Txn& txn, std::uint64_t date_ms) const {

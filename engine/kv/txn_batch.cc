@@ -194,19 +194,26 @@ class BatchRun {
     SOMETIMES(status == ReplyStatus::kConditionFailed, "txn.else_branch");
     if (status != ReplyStatus::kOk) head_.status = ReplyStatus::kConditionFailed;
     head_.revision = effect_.result.revision = revision;
-    AppendResult(effect_.result, results_);
+    AppendResult(effect_.result, reply_);
     // The results of a batch tend to have one size.
-    if (next_ == 1)
-      results_.reserve(std::min(results_.size() * batch_.txns.size(), kMaxReservedBytes));
+    if (next_ == 1 && batch_.txns.size() > 1)
+      reply_.reserve(std::min(reply_.size() * (batch_.txns.size() + 1), kMaxReservedBytes));
     reply_bytes_ += effect_.reply_bytes;
     if (effect_.batch.max_reply_bytes != 0) max_reply_bytes_ = effect_.batch.max_reply_bytes;
   }
-  std::string Reply() const {
-    return ReplyWriter(head_.status, head_.revision, results_.size()).FinishWithResults(results_);
+  // If the last revision is known beforehand, the results need not move.
+  void ExpectRevision(Revision revision) {
+    reply_ = HeadOf({ReplyStatus::kOk, revision});
+    head_bytes_ = reply_.size();
   }
+  std::string Reply() && { return std::move(reply_.replace(0, head_bytes_, HeadOf(head_))); }
 
  private:
   static constexpr std::size_t kMaxReservedBytes = std::size_t{256} << 10;
+
+  static std::string HeadOf(const ReplyHead& head) {
+    return ReplyWriter(head.status, head.revision).FinishWithResults({});
+  }
 
   const TxnBatch& batch_;
   absl::InlinedVector<bool, 8> is_too_big_;
@@ -217,7 +224,8 @@ class BatchRun {
   std::uint64_t max_reply_bytes_ = 0;
   TxnEffect effect_;
   ReplyHead head_;
-  std::string results_;
+  std::string reply_;
+  std::size_t head_bytes_ = 0;  // at its start
 };
 
 // A stored value, and a page of a range, can always be read on its own, whatever the limits of transactions are.
@@ -357,7 +365,7 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
     if (effect.batch.starts_version) ++context.version.origin;
     run.AddResult(meta.revision);
   }
-  return run.Reply();
+  return std::move(run).Reply();
 }
 
 absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext& context,
@@ -365,13 +373,14 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
                                         TombstoneRuns* runs) {
   BatchRun run(batch, rows, context.sizes);
   if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
+  run.ExpectRevision(meta.revision);
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
     if (absl::Status evaluated = AnswerNext(run, context, rows, meta, runs); !evaluated.ok())
       return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);
   }
-  return run.Reply();
+  return std::move(run).Reply();
 }
 
 absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
@@ -390,6 +399,7 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
                                         const PreparedRows& prepared, const KvMeta& meta) {
   BlindBatch blind;
   BatchRun run(batch, rows, context.sizes);
+  run.ExpectRevision(meta.revision);
   rows.Reserve(run.key_count());
   blind.writes.reserve(run.key_count());  // so that they stay in place
   KeyIndex<EventualWrite*> written(context.version.ord);
@@ -422,7 +432,7 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
     if (run.effect().read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     run.AddResult(meta.revision);
   }
-  blind.reply = run.Reply();
+  blind.reply = std::move(run).Reply();
   return blind;
 }
 
