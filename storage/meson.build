@@ -37,6 +37,7 @@ storage_lib = static_library(
   'state/cache_warmer.cc',
   'state/compaction_shape.cc',
   'state/gap_cache.cc',
+  'state/known_ranges.cc',
   'state/lost_ranges.cc',
   'state/map_store.cc',
   'state/read_ahead.cc',

@@ -21,6 +21,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "a node crashed after its write buffer had written rows to the disk, but before their sync"},
       {"buffer.read_outdated",
        "a background read was discarded, because its rows may have changed meanwhile"},
+      {"buffer.scan_from_cache", "a scan took all its rows from a row cache"},
       {"buffer.summary_read", "a row cache returned the summary of an evicted row"},
       {"buffer.warmed", "a background scan added to a row cache"},
       {"buffer.written_during_flush", "a write buffer accepted a write during a flush"},

@@ -26,6 +26,12 @@ absl::StatusOr<std::optional<std::string>> GetThrough(const WriteLayers& layers,
   return disk.Get(key);
 }
 
+bool IsRangeOfRows(std::string_view from, std::string_view to) {
+  const std::string_view table = TablePrefixOf(from);
+  return table.ends_with(static_cast<char>(Table::kRow)) &&
+         (to.starts_with(table) || to == AfterPrefix(std::string(table)));
+}
+
 }  // namespace
 
 BufferedKv::BufferedKv(Kv& disk, std::size_t cache_bytes)
@@ -153,8 +159,59 @@ WriteLayers BufferedKv::LayersNow() const {
 
 absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                         KvLimit limit) const {
+  const bool may_cache = to && from < *to && IsRangeOfRows(from, *to);
+  if (may_cache) {
+    KvPage page;
+    const auto add = [&page](const PackedRow& row) {
+      page.rows.push_back({std::string(row.key()), std::string(row.value().value_or(""))});
+    };
+    if (const std::optional<bool> more = VisitCachedPage(from, *to, limit, add)) {
+      page.more = *more;
+      return page;
+    }
+  }
   const WriteLayers layers = LayersNow();
-  return Noted(ScanThrough(layers, read_ahead_.Under(layers.back()->number()), from, to, limit));
+  KvRow next;
+  absl::StatusOr<KvPage> page = Noted(
+      ScanThrough(layers, read_ahead_.Under(layers.back()->number()), from, to, limit, &next));
+  if (!may_cache || !page.ok()) return page;
+  // With the row after it, the same page can tell next time that there are more.
+  const std::string end = page->more ? next.key + '\0' : std::string(*to);
+  if (page->more) page->rows.push_back(std::move(next));
+  CachePage({std::string(from), end}, page->rows);
+  if (page->more) page->rows.pop_back();
+  return page;
+}
+
+std::optional<bool> BufferedKv::VisitCachedPage(
+    std::string_view from, std::string_view to, KvLimit limit,
+    absl::FunctionRef<void(const PackedRow&)> visit) const {
+  KvLimit page;
+  bool has_rows = true;
+  bool more = false;
+  const bool is_known = known_.ForEach(from, to, [&](std::string_view key) {
+    more = page.rows == limit.rows || (page.rows > 0 && page.bytes >= limit.bytes);
+    if (more) return false;
+    const PackedRow* const row = cache_.Find(key, HashOfKey(key));
+    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
+    has_rows = value.has_value();
+    if (!value) return false;
+    page = {page.rows + 1, page.bytes + key.size() + value->size()};
+    visit(*row);
+    return true;
+  });
+  SOMETIMES(is_known && has_rows && page.rows > 0, "buffer.scan_from_cache");
+  return is_known && has_rows ? std::optional(more) : std::nullopt;
+}
+
+void BufferedKv::CachePage(const KvDeleteRange& range, std::span<const KvRow> rows) const {
+  const bool is_known = known_.Add(range, rows, cache_.max_bytes() / 2);
+  cache_.SetOtherBytes(known_.bytes());
+  if (!is_known) return;
+  for (const KvRow& row : rows) {
+    if (cache_.Peek(row.key, HashOfKey(row.key)) == nullptr) cache_.AddRead(row.key, row.value);
+  }
+  cache_.Evict();
 }
 
 absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(
@@ -179,6 +236,7 @@ absl::Status BufferedKv::WriteBatch(absl::FunctionRef<void()> write) {
   AdoptSynced();
   cache_.Sweep();
   write();
+  cache_.SetOtherBytes(known_.bytes());
   cache_.Evict();
   return absl::OkStatus();
 }
@@ -207,8 +265,10 @@ absl::Status BufferedKv::WriteRows(std::span<const KvDeleteRange> ranges,
 void BufferedKv::Set(const KvRowView& write) {
   if (IsSpanKey(write.key)) return open_->SetUncached(write);
   const std::uint32_t hash = HashOfKey(write.key);
-  if (PackedRow* const row = open_->Set(write, hash, cache_.Find(write.key, hash)))
-    cache_.AddWritten(*row);
+  PackedRow* const last = cache_.Find(write.key, hash);
+  const bool keeps_key = last != nullptr && last->value() && write.value;
+  if (!keeps_key && !known_.empty()) known_.OnWrite(write);
+  if (PackedRow* const row = open_->Set(write, hash, last)) cache_.AddWritten(*row);
 }
 
 void BufferedKv::Drop(KvDeleteRange range) {
@@ -218,6 +278,7 @@ void BufferedKv::Drop(KvDeleteRange range) {
     for (const auto& layer : ended_)
       unsynced.insert(unsynced.end(), layer->chunks().begin(), layer->chunks().end());
     cache_.EraseRange(range, unsynced);
+    known_.Forget(range.from, range.to);
     last_dropping_layer_ = open_->number();
   }
   open_->Drop(std::move(range));

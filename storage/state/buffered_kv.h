@@ -3,6 +3,7 @@
 // Model: writes gather in a *layer* in memory. `Sync` ends it, writes it to the disk as one sorted batch and syncs the disk,
 //   so a row that is written a thousand times between two syncs costs the disk one write. The cache finds the rows of all
 //   layers, and others that were used recently, with one hash lookup. The rows of a history's spans (keys.h) bypass it.
+//   A scan of users' rows takes them from the cache too, if an earlier one has covered its range (known_ranges.h).
 // Invariants: the newest layer that has a key is right, else the disk. A layer that has ended never changes. The disk gets
 //   layers whole and in order, so after a crash it is as it was after some write at or after the last finished `Sync`.
 // Errors: the disk's. After a failed sync, every later `Write` and `Sync` fails with it; a failed read changes nothing.
@@ -17,6 +18,7 @@
 #include <vector>
 
 #include "storage/kv.h"
+#include "storage/state/known_ranges.h"
 #include "storage/state/read_ahead.h"
 #include "storage/state/row_cache.h"
 #include "storage/state/write_layer.h"
@@ -50,6 +52,10 @@ class BufferedKv final : public Kv {
   // For those that read the disk on other threads, and then add to the cache on the owner's (cache_loader.h, cache_warmer.h).
   const Kv& disk() const { return disk_; }
   RowCache& cache() { return cache_; }
+  // Whether that scan would need no disk.
+  bool CachesPage(std::string_view from, std::string_view to, KvLimit limit) const {
+    return VisitCachedPage(from, to, limit, [](const PackedRow& /*row*/) {}).has_value();
+  }
   // The disk as the owner reads it. Takes the lock.
   ReadAhead& read_ahead() const { return read_ahead_.Under(FirstUnsyncedLayer()); }
   // How many bytes may be read ahead of their use, so that they are still cached then.
@@ -87,6 +93,10 @@ class BufferedKv final : public Kv {
   template <class T>
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
+  // Returns `KvPage::more`; nullopt if the page needs the disk, whatever it has visited.
+  std::optional<bool> VisitCachedPage(std::string_view from, std::string_view to, KvLimit limit,
+                                      absl::FunctionRef<void(const PackedRow&)> visit) const;
+  void CachePage(const KvDeleteRange& range, std::span<const KvRow> rows) const;
   WriteLayers LayersNow() const;
   absl::Status WriteBatch(absl::FunctionRef<void()> write);
   // All need the lock.
@@ -100,6 +110,7 @@ class BufferedKv final : public Kv {
   // These are the owner's alone.
   mutable ReadAhead read_ahead_;
   mutable RowCache cache_;
+  mutable KnownRanges known_;
   MissListener on_miss_;
   std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete of cached keys
 

@@ -67,6 +67,7 @@ std::uint64_t CacheLoader::LoadRange(const MapSpace& space, const RangeToLoad& r
     from = gaps_->SkipGap(from);
     to = std::string(gaps_->FirstStop(from, to));
   }
+  if (buffer_.CachesPage(from, to, {range.limit.rows, range.limit.bytes})) return kNoLoad;
   std::optional<ReadAhead::Request> uncovered = buffer_.read_ahead().Uncovered(
       std::move(from), std::move(to), {range.limit.rows, range.limit.bytes});
   return uncovered ? Queue(*std::move(uncovered)) : kNoLoad;

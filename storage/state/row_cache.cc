@@ -129,14 +129,13 @@ void RowCache::Sweep() {
 
 // Rows that were prefetched must stay until they are read, however large the index of the write buffer is.
 bool RowCache::IsOverBudget() const {
-  return chunk_bytes_ > max_bytes_ / 8 &&
-         chunk_bytes_ + index_.bytes() + summaries_.bytes() > max_bytes_;
+  return chunk_bytes_ > max_bytes_ / 8 && bytes() > max_bytes_;
 }
 
 // Eviction stops a little below the budget, which must not count as space.
 bool RowCache::HasSpaceFor(ReadNeed need) const {
   if (need == ReadNeed::kSummary) return summarizer_ && !summaries_.IsFull();
-  return chunk_bytes_ + index_.bytes() + summaries_.bytes() < max_bytes_ / 32 * 31;
+  return bytes() < max_bytes_ / 32 * 31;
 }
 
 void RowCache::Evict() {

@@ -38,6 +38,8 @@ class RowCache {
   std::size_t max_bytes() const { return max_bytes_; }
   // A cache that is now too large shrinks as rows are added.
   void SetMaxBytes(std::size_t max_bytes);
+  // Of memory that others use for the cached rows, and that counts towards the budget.
+  void SetOtherBytes(std::size_t bytes) { other_bytes_ = bytes; }
   // Whether it can take more rows, or summaries, without dropping others of their kind.
   bool HasSpaceFor(ReadNeed need) const;
   // The newest write layer from which a row has been evicted; 0 if there is none.
@@ -81,6 +83,9 @@ class RowCache {
     return !erased_.empty() && erased_.LastCovering(row.key()) > row.erasures;
   }
   void AddToIndex(PackedRow& row);
+  std::size_t bytes() const {
+    return chunk_bytes_ + index_.bytes() + summaries_.bytes() + other_bytes_;
+  }
   bool IsOverBudget() const;
   PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value);
   // Returns the bytes that it freed.
@@ -95,6 +100,7 @@ class RowCache {
   std::deque<RowChunkPtr> chunks_;  // the oldest first
   RowChunk* filling_ = nullptr;     // one of them
   std::size_t chunk_bytes_ = 0;
+  std::size_t other_bytes_ = 0;
   std::size_t added_bytes_ = 0;
   std::size_t freed_bytes_ = 0;
   std::uint32_t last_evicted_layer_ = 0;

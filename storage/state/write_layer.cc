@@ -372,7 +372,8 @@ void WriteLayer::Cursor::Settle() {
 }
 
 absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,
-                                   std::string_view from, OptionalBytes to, KvLimit limit) {
+                                   std::string_view from, OptionalBytes to, KvLimit limit,
+                                   KvRow* next) {
   REQUIRE(limit.rows >= 1);
   KvPage page;
   if (to && *to <= from) return page;
@@ -388,6 +389,7 @@ absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& di
     if (!row->has_value()) return page;
     if (is_full) {
       page.more = true;
+      if (next != nullptr) *next = **std::move(row);
       return page;
     }
     bytes += (*row)->key.size() + (*row)->value.size();

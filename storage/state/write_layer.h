@@ -106,8 +106,9 @@ class WriteLayer {
 
 using WriteLayers = std::vector<std::shared_ptr<const WriteLayer>>;  // the newest first
 
-// As `KvReader::Scan`, of the layers over `disk`.
+// As `KvReader::Scan`, of the layers over `disk`. If there are more rows, the first of them goes to `next`, unless that is nullptr.
 absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,
-                                   std::string_view from, OptionalBytes to, KvLimit limit);
+                                   std::string_view from, OptionalBytes to, KvLimit limit,
+                                   KvRow* next = nullptr);
 
 }  // namespace quorate

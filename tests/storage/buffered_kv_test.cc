@@ -432,9 +432,81 @@ TEST_F(ColdCache, AWalkOverAThousandRowsLoadsLittleMore) {
   EXPECT_LT(disk_.scanned_rows, 1'400U);
 }
 
+class Lists : public testing::Test {
+ protected:
+  static std::string StoredKey(std::uint64_t number) {
+    return absl::StrCat(TablePrefix(kSpace, Table::kRow), absl::Dec(number, absl::kZeroPad6));
+  }
+  void Fill(std::uint64_t keys) {
+    for (std::uint64_t i = 0; i < keys; ++i)
+      ASSERT_TRUE(disk_.Write({KvPut{StoredKey(2 * i), std::string(1000, 'v')}}).ok());
+  }
+  // Returns how many rows it has listed.
+  std::size_t List(std::uint64_t from = 0, std::uint64_t to = 999'999) {
+    disk_.scanned_rows = 0;
+    std::size_t rows = 0;
+    for (std::string next = StoredKey(from);;) {
+      const KvPage page = *kv_.Scan(next, StoredKey(to), {100, kMiB});
+      rows += page.rows.size();
+      if (!page.more) return rows;
+      next = page.rows.back().key + '\0';
+    }
+  }
+
+  CountingDisk disk_;
+  BufferedKv kv_{disk_, 8 * kMiB};
+};
+
+TEST_F(Lists, ASecondListNeedsNoDiskAndShowsLaterWrites) {
+  Fill(2000);
+  EXPECT_EQ(List(), 2000u);
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}, KvPut{StoredKey(5000), "new"},
+                         KvDelete{StoredKey(1000)}})
+                  .ok());
+  ASSERT_TRUE(kv_.Sync().ok());
+  EXPECT_EQ(List(), 2001u);
+  EXPECT_EQ(disk_.scanned_rows, 0u);
+  CacheLoader loader(kv_);
+  EXPECT_EQ(loader.LoadRange(kSpace, {"000000", "999999", {500, kMiB}}), CacheLoader::kNoLoad);
+}
+
+TEST_F(Lists, ARepeatedFirstPageNeedsNoDisk) {
+  Fill(2000);
+  for (const bool is_first : {true, false}) {
+    disk_.scanned_rows = 0;
+    EXPECT_TRUE(kv_.Scan(StoredKey(0), StoredKey(999'999), {10, kMiB})->more);
+    EXPECT_EQ(disk_.scanned_rows > 0, is_first);
+  }
+}
+
+TEST_F(Lists, ARangeDeleteForgetsOnlyNearbyKeys) {
+  Fill(2000);
+  List();
+  ASSERT_TRUE(kv_.Write({KvDeleteRange{StoredKey(0), StoredKey(100)}}).ok());
+  EXPECT_EQ(List(), 1950u);
+  EXPECT_LT(disk_.scanned_rows, 1000u);
+}
+
+TEST_F(Lists, AListLargerThanTheCacheLeavesOtherRowsThere) {
+  Fill(40'000);
+  for (std::uint64_t i = 38'000; i < 40'000; ++i) ASSERT_TRUE(kv_.Get(StoredKey(2 * i)).ok());
+  for (int pass = 0; pass < 3; ++pass) EXPECT_EQ(List(), 40'000u);
+  EXPECT_LT(disk_.scanned_rows, 39'000u);
+  disk_.reads = 0;
+  for (std::uint64_t i = 38'000; i < 40'000; ++i) ASSERT_TRUE(kv_.Get(StoredKey(2 * i)).ok());
+  EXPECT_EQ(disk_.reads, 0u);
+}
+
+TEST_F(Lists, ARangeThatIsNoLongerListedMakesSpaceForAnother) {
+  Fill(10'000);
+  List(0, 10'000);
+  for (int pass = 0; pass < 40; ++pass) List(16'000, 20'000);
+  EXPECT_EQ(disk_.scanned_rows, 0u);
+}
+
 TEST_F(ColdCache, WarmingSparesMostOverwritesARead) {
   for (std::uint64_t i = 0; i < kKeys; ++i) {
-    ASSERT_TRUE(kv_.GetOrSummary(StoredKey(i * 7919 % kKeys))->bytes);
+    ASSERT_TRUE(CanReplace(kv_, StoredKey(i * 7919 % kKeys)));
     Warm();
   }
   EXPECT_LT(disk_.reads, kKeys / 20);
