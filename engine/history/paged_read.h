@@ -28,8 +28,6 @@ class PagedRead {
 
   // Removes rows that are certain to begin the result. Requires: the read is in key order.
   std::vector<KeyValue> TakeRows();
-  // Lowers the limit, so that the result has at most one more row than were taken.
-  void EndEarly() { read_.limit = 1; }
   // Without the rows that were taken. Requires: all rows are read.
   StepResult Finish() &&;
 

@@ -4,7 +4,9 @@
 #include <type_traits>
 
 #include "absl/strings/str_cat.h"
+#include "engine/base/buffer_encoder.h"
 #include "engine/base/match.h"
+#include "engine/history/read_page.h"
 
 namespace quorate::history {
 namespace {
@@ -190,6 +192,24 @@ bool Decode(std::string_view bytes, Result& result) {
     for (std::int64_t& lease : step.leases) decoder.Read(lease);
   }
   return decoder.in.done();
+}
+
+ReadPage::ReadPage(std::string_view encoded) : rows{Decoder(encoded)} {
+  bool is_paused = false;
+  rows.Read(is_paused);
+  rows.Read(status);
+  if (status != Status::kOk) return;
+  ResultFields(*this, rows);
+  rows_left = rows.in.Varint();
+  REQUIRE(rows.in.ok());
+}
+
+KeyValueView ReadPage::TakeRow() {
+  KeyValueView row;
+  RowFields(row, rows);
+  REQUIRE(rows_left > 0 && rows.in.ok());
+  --rows_left;
+  return row;
 }
 
 bool IsPaused(std::string_view bytes) { return bytes.starts_with('\1'); }

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/history/range_rows.h"
 #include "net/etcd/checks.h"
 #include "net/etcd/range.h"
 #include "net/grpc/requests.h"
@@ -135,18 +134,14 @@ bool MayWrite(Rpc& rpc, const Message& request) {
 }
 
 template <class Response>
-void AskLoneStep(Rpc& rpc, const history::Step& step, bool is_serializable = false) {
-  AskAndReply<Response>(
-      rpc, {&step, 1}, is_serializable,
-      [](history::Result& result, Response& out) { FillResponse(result.steps.at(0), out); });
+void AskLoneStep(Rpc& rpc, const history::Step& step) {
+  AskAndReply<Response>(rpc, {&step, 1}, false, [](history::Result& result, Response& out) {
+    FillResponse(result.steps.at(0), out);
+  });
 }
 
 void ServeRange(Rpc& rpc, const pb::RangeRequest& request) {
-  if (!IsValid(rpc, Check(request))) return;
-  const history::Read read = ReadOf(request);
-  if (!read.keys.end.empty() && !read.count_only && IsInKeyOrder(read))
-    return StreamRange(rpc, request);
-  AskLoneStep<pb::RangeResponse>(rpc, read, request.serializable());
+  if (IsValid(rpc, Check(request))) AnswerRange(rpc, request);
 }
 
 void ServePut(Rpc& rpc, const pb::PutRequest& request) {

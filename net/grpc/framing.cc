@@ -12,7 +12,6 @@
 namespace quorate::rpc {
 namespace {
 
-constexpr std::size_t kPrefixBytes = 5;
 // Two bytes on the wire can become a hundred in memory. This is more than the largest transaction has.
 constexpr std::size_t kMaxFields = std::size_t{1} << 19;
 constexpr std::size_t kMaxUncountedBytes = std::size_t{256} << 10;
@@ -56,7 +55,7 @@ std::uint8_t* Extend(PooledBytes& out, std::size_t bytes) {
 }
 
 void WritePrefix(std::size_t bytes, std::uint8_t* zeros) {
-  for (std::size_t i = kPrefixBytes - 1; i > 0; --i, bytes >>= 8)
+  for (std::size_t i = kMessagePrefixBytes - 1; i > 0; --i, bytes >>= 8)
     zeros[i] = static_cast<std::uint8_t>(bytes);
 }
 
@@ -64,7 +63,7 @@ void WritePrefix(std::size_t bytes, std::uint8_t* zeros) {
 
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
                            google::protobuf::Message& message) {
-  if (bytes.size() < kPrefixBytes) return {};
+  if (bytes.size() < kMessagePrefixBytes) return {};
   Decoder in(bytes);
   const std::uint8_t flag = in.U8();
   const std::uint32_t size = in.BigU32();
@@ -88,18 +87,18 @@ ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
                      GenericError(absl::StrCat("the message is not a valid ", message.GetTypeName(),
                                                ", or is nested too deeply")))};
   }
-  return {.used = kPrefixBytes + size};
+  return {.used = kMessagePrefixBytes + size};
 }
 
 void AppendMessagePrefix(std::size_t bytes, PooledBytes& out) {
-  WritePrefix(bytes, Extend(out, kPrefixBytes));
+  WritePrefix(bytes, Extend(out, kMessagePrefixBytes));
 }
 
 void AppendMessage(const google::protobuf::Message& message, PooledBytes& out) {
   const std::size_t size = message.ByteSizeLong();
-  std::uint8_t* const at = Extend(out, kPrefixBytes + size);
+  std::uint8_t* const at = Extend(out, kMessagePrefixBytes + size);
   WritePrefix(size, at);
-  message.SerializeWithCachedSizesToArray(at + kPrefixBytes);
+  message.SerializeWithCachedSizesToArray(at + kMessagePrefixBytes);
 }
 
 void AppendMessagePart(const google::protobuf::Message& part, PooledBytes& out) {

@@ -17,6 +17,8 @@ namespace quorate::rpc {
 
 using PooledBytes = std::basic_string<char, std::char_traits<char>, PoolAllocator<char>>;
 
+inline constexpr std::size_t kMessagePrefixBytes = 5;
+
 struct ParsedMessage {
   Status status = {};
   std::size_t used = 0;  // 0 if it is incomplete or bad

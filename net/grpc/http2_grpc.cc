@@ -48,7 +48,8 @@ class GrpcStream final : public Http2Stream, public Rpc {
     const std::size_t count = std::min(size, out_.size() - sent_);
     std::memcpy(buffer, out_.data() + sent_, count);
     sent_ += count;
-    if (sent_ >= out_.size() - sent_) {
+    // Only now can more be appended, so a large response is never moved.
+    if (has_space() && sent_ >= out_.size() - sent_) {
       out_.erase(0, std::exchange(sent_, 0));
       if (out_.capacity() > 2 * std::max(out_.size(), kMaxUnsentBytes)) out_.shrink_to_fit();
     }
@@ -82,6 +83,16 @@ class GrpcStream final : public Http2Stream, public Rpc {
 
   void Send(const Message& response) override {
     AppendMessage(response, out_);
+    OnOutput();
+  }
+
+  void SendEncoded(const Message& type, std::string_view response) override {
+    if (out_.empty()) out_.reserve(kMessagePrefixBytes + response.size());
+    AnnounceParts(response.size());
+    SendEncodedPart(type, response);
+  }
+  void SendEncodedPart(const Message& /*type*/, std::string_view part) override {
+    out_.append(part);
     OnOutput();
   }
 

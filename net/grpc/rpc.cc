@@ -30,6 +30,13 @@ std::size_t BytesOfResult(const service::Result& result) {
   return bytes;
 }
 
+std::unique_ptr<Message> ParsedAs(const Message& type, std::string_view bytes) {
+  std::unique_ptr<Message> message(type.New());
+  const bool is_message = message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  REQUIRE(is_message);
+  return message;
+}
+
 Error ShuttingDown() {
   return {ErrorCode::kStopped, "this node is shutting down; try another node"};
 }
@@ -304,6 +311,20 @@ void Rpc::Reply(const Message& response) {
   if (is_finished_) return;
   Send(response);
   if (!method_->streams_responses) Finish({});
+}
+
+void Rpc::ReplyEncoded(const Message& type, std::string_view response) {
+  if (is_finished_) return;
+  SendEncoded(type, response);
+  if (!method_->streams_responses) Finish({});
+}
+
+void Rpc::SendEncoded(const Message& type, std::string_view response) {
+  Send(*ParsedAs(type, response));
+}
+
+void Rpc::SendEncodedPart(const Message& type, std::string_view part) {
+  SendPart(*ParsedAs(type, part));
 }
 
 void Rpc::Finish(Status status) {

@@ -59,6 +59,9 @@ class Rpc {
   virtual void AnnounceParts(std::size_t bytes) = 0;
   // Parts are in the order of their fields, and only a repeated field may continue in the next one.
   virtual void SendPart(const Message& part) = 0;
+  // As `Reply` and `SendPart`, for a message like `type` in protobuf's wire format.
+  void ReplyEncoded(const Message& type, std::string_view response);
+  virtual void SendEncodedPart(const Message& type, std::string_view part);
   // Whether the call may hold so many bytes of its response in total.
   bool TryHold(std::size_t bytes);
   void Finish(Status status);
@@ -128,6 +131,7 @@ class Rpc {
   // Parses the next request message. For a bad one it finishes the call. `bytes`: its size.
   virtual Input Receive(Message& request, std::size_t& bytes) = 0;
   virtual void Send(const Message& response) = 0;
+  virtual void SendEncoded(const Message& type, std::string_view response);
   virtual void SendStatus(const Status& status) = 0;
   virtual bool has_space() const = 0;
   // After each `Run`.
