@@ -17,6 +17,8 @@ namespace quorate::service {
 
 // The checksums of the keys that a request uses.
 struct Footprint {
+  static constexpr std::size_t kMaxKeys = 32;  // more count as all keys
+
   bool writes = false;
   bool covers_all_keys = false;
   absl::InlinedVector<std::uint32_t, 4> keys = {};
@@ -28,7 +30,6 @@ struct Footprint {
     return footprint;
   }
   void Add(std::span<const std::string_view> more) {
-    constexpr std::size_t kMaxKeys = 32;
     covers_all_keys |= more.size() > kMaxKeys;
     if (covers_all_keys) return;
     for (const std::string_view key : more) keys.push_back(Crc32c(key));

@@ -1,6 +1,7 @@
 // engine/api/request.h — what a connection can ask of the service, and what it gets back.
 //
 // Model: typed values that know no protocol. Every request yields exactly one `Result`, in the order of submission.
+//   The exception is a *run* (service.h), whose transactions may be spread over several.
 //   Requests without a `group` apply to the namespace that their connection had selected when they were submitted.
 #pragma once
 #include <cstddef>
@@ -172,6 +173,8 @@ struct Result {
   GroupId group = {};
   TxnClock clock = {};           // when it finished
   std::uint64_t started_ms = 0;  // the cluster time that a transaction's relative TTLs count from
+  // How many transactions of a run it answers. A TxnResult of several is kOk, and has one operation for each.
+  std::size_t txns = 1;
 
   bool is_done() const { return outcome.kind == OutcomeKind::kDone; }
   // The remaining time to live of a row that a GetOp found. Requires: the row has an expiry time.
@@ -190,7 +193,7 @@ Payload TokenOf(const Outcome& outcome);
 // The simulator draws tiny ones. Each must be at least 1.
 struct Limits {
   // Of one connection:
-  std::size_t max_pipeline = 1024;  // requests whose result was not taken
+  std::size_t max_pipeline = 1024;  // requests, or transactions of runs, whose result was not taken
   std::size_t max_buffered_bytes = std::size_t{4}
                                    << 20;  // of these requests, and as many of their results
   std::size_t max_returned_values = 32;    // by its writes in flight

@@ -2,7 +2,9 @@
 //
 // Model: a protocol submits typed requests on connections, and takes their results in the same order. If it does not take
 //   them, because its client reads slowly, the connection fills and its reads are deferred.
-// Invariants: every request yields one result, unless its connection is closed first.
+//   The pipelined commands of a client are mostly alike, and cost less as one request: a *run* of transactions with one
+//   operation each. They stay separate transactions, with the same effects and answers as separate requests.
+// Invariants: every request or transaction of a run is answered once, unless its connection is closed first.
 // Threads: one.
 #pragma once
 #include <cstddef>
@@ -55,6 +57,9 @@ class ServiceApi {
   virtual void LimitWaits(ConnectionId id, Duration limit, MonoTime now) = 0;
   // Requires for bounded memory: the connection is not full.
   virtual void Submit(ConnectionId id, Request&& request) = 0;
+  // Adds a transaction of this operation to the request that was submitted last, if that makes a run: it has no options, has not
+  // started, and consists of gets, of puts or of deletes like this one. false: the operation needs a request of its own.
+  virtual bool Extend(ConnectionId /*id*/, const TxnOp& /*op*/) { return false; }
   // The result of the oldest request, if it has one.
   virtual std::optional<Result> TakeResult(ConnectionId id) = 0;
   virtual WatchApi& watches() = 0;

@@ -10,7 +10,6 @@ namespace quorate {
 namespace {
 
 constexpr std::uint64_t kExaminedKeysPerRow = 4;
-constexpr std::uint64_t kCacheBytesPerRow = 128;  // besides its key and value
 
 // While late writes are expected, such entries are applied in several batches, which start their own loads.
 bool IsLargeAppend(const AppendEntries& append, const KvLimits& limits) {
@@ -30,8 +29,7 @@ bool EntryLoads::IsCached(const StateMachine& machine, Namespace& state) {
   const std::uint64_t misses = loader_->cache_misses();
   if (std::exchange(state.cache_misses, misses) != misses)
     state.keys_to_examine = limits_.min_examined_keys + kExaminedKeysPerRow * rows;
-  return state.keys_to_examine == 0 &&
-         machine.size().bytes + kCacheBytesPerRow * rows <= loader_->cache_bytes() / 2;
+  return state.keys_to_examine == 0 && FitsIntoCache(machine.meta(), *loader_);
 }
 
 std::uint64_t EntryLoads::Start(const StateMachine& machine, Namespace& state,

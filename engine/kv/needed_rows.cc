@@ -7,6 +7,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/v1/command_view.h"
 #include "engine/late/entry.h"
+#include "engine/rows/meta.h"
 
 namespace quorate {
 namespace {
@@ -19,6 +20,11 @@ std::uint64_t RowsReadToPass(std::uint64_t rows, std::uint64_t max_page) {
 }
 
 }  // namespace
+
+bool FitsIntoCache(const KvMeta& meta, const RowLoader& loader) {
+  constexpr std::uint64_t kBytesPerRow = 128;  // besides its key and value
+  return meta.size.bytes + kBytesPerRow * meta.row_count <= loader.cache_bytes() / 2;
+}
 
 void NeededRows::Add(const Entry& entry) {
   if (entry.kind == EntryKind::kLate) return AddLate(entry.payload.bytes());

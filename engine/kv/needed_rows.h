@@ -14,7 +14,11 @@
 
 namespace quorate {
 
+struct KvMeta;
 struct OriginEntry;
+
+// Whether all rows of the namespace can stay in the cache, with room to spare.
+bool FitsIntoCache(const KvMeta& meta, const RowLoader& loader);
 
 class NeededRows {
  public:

@@ -67,11 +67,13 @@ void OwnedTxn::Reserve(std::size_t bytes) {
     char* const memory = static_cast<char*>(::operator new(sizeof(Body) + bytes));
     body_ = new (memory) Body;
     body_->free = {memory + sizeof(Body), bytes};
+    body_->first_block_bytes = bytes;
   } else if (bytes > body_->free.size()) {
     // Blocks grow with the transaction, so that many short strings need few of them.
     constexpr std::size_t kMinBlockBytes = 128;
-    body_->free =
-        body_->later_blocks.emplace_back(std::max({bytes, kMinBlockBytes, body_->held_bytes / 8}));
+    bytes = std::max({bytes, kMinBlockBytes, body_->held_bytes / 8});
+    body_->later_blocks.push_back(std::make_unique_for_overwrite<char[]>(bytes));
+    body_->free = {body_->later_blocks.back().get(), bytes};
   }
 }
 
@@ -96,6 +98,30 @@ void OwnedTxn::AddCompare(const TxnCompare& compare) {
 }
 
 void OwnedTxn::Add(TxnOp op) { Adopt(body().txn.then.emplace_back(std::move(op))); }
+
+void OwnedTxn::AddOneOfMany(const TxnOp& op, std::size_t bytes) {
+  constexpr std::size_t kGrowth = 4;
+  TxnOps& ops = body().txn.then;
+  if (ops.size() == ops.capacity()) ops.reserve(kGrowth * ops.size());
+  if (bytes > body_->free.size()) Reserve(bytes * (ops.capacity() - ops.size()));
+  Adopt(ops.emplace_back(op));
+}
+
+void OwnedTxn::KeepLast(std::size_t operations) {
+  TxnOps& ops = body().txn.then;
+  REQUIRE(operations <= ops.size());
+  ops.erase(ops.begin(), ops.end() - operations);
+}
+
+void OwnedTxn::Clear() {
+  if (body_ == nullptr) return;
+  body_->txn.compares.clear();
+  body_->txn.then.clear();
+  body_->txn.otherwise.clear();
+  body_->later_blocks.clear();
+  body_->free = {reinterpret_cast<char*>(body_ + 1), body_->first_block_bytes};
+  body_->held_bytes = 0;
+}
 
 void OwnedTxn::AddOtherwise(TxnOp op) { Adopt(body().txn.otherwise.emplace_back(std::move(op))); }
 

@@ -5,6 +5,7 @@
 #pragma once
 #include <cstddef>
 #include <initializer_list>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -39,6 +40,12 @@ class OwnedTxn {
   void AddCompare(const TxnCompare& compare);
   void Add(TxnOp op);
   void AddOtherwise(TxnOp op);
+  // As `Add`, for one of many operations of about this many bytes.
+  void AddOneOfMany(const TxnOp& op, std::size_t bytes);
+  // Removes the other operations of `then`, but not their strings.
+  void KeepLast(std::size_t operations);
+  // Keeps the first block of memory.
+  void Clear();
 
   const Txn& operator*() const { return body_ == nullptr ? Empty() : body_->txn; }
   const Txn* operator->() const { return &**this; }
@@ -51,7 +58,8 @@ class OwnedTxn {
   struct Body {
     Txn txn;
     std::span<char> free;  // of the last block
-    std::vector<std::vector<char>> later_blocks;
+    std::size_t first_block_bytes = 0;
+    std::vector<std::unique_ptr<char[]>> later_blocks;
     std::size_t held_bytes = 0;
   };
 

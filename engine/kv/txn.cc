@@ -7,6 +7,7 @@
 
 #include <charconv>
 #include "absl/strings/str_cat.h"
+#include "engine/base/buffer_encoder.h"
 #include "engine/base/check.h"
 
 namespace quorate {
@@ -219,7 +220,7 @@ struct FieldRenderer {
   }
 };
 
-void AppendOpResult(const OpResult& result, FieldEncoder& encoder) {
+void AppendOpResult(const OpResult& result, FieldWriter<BufferEncoder>& encoder) {
   const unsigned parts = (result.number != 0 ? kHasNumber : 0) |
                          (result.version != Version{} ? kHasVersion : 0) |
                          (result.expiry_ms != 0 ? kHasExpiry : 0) | (result.value ? kHasValue : 0) |
@@ -247,7 +248,7 @@ void DecodeOpResult(FieldDecoder& decoder, OpResult& result) {
   if ((parts & kHasNumber) != 0) decoder.Read(result.number);
   if ((parts & kHasVersion) != 0) decoder.Read(result.version);
   if ((parts & kHasExpiry) != 0) decoder.Read(result.expiry_ms);
-  if ((parts & kHasValue) != 0) result.value = decoder.in.Bytes();
+  if ((parts & kHasValue) != 0) result.value.emplace(decoder.in.Bytes());
   if ((parts & kHasRows) == 0) return;
   constexpr std::size_t kMinRowBytes = 6;
   result.rows.resize(decoder.in.CountOf(kMinRowBytes));
@@ -257,6 +258,20 @@ void DecodeOpResult(FieldDecoder& decoder, OpResult& result) {
     decoder.Read(row.expiry_ms);
     row.value = decoder.in.Bytes();
   }
+}
+
+void DecodeResultHead(Decoder& in, TxnResult& result) {
+  result.status = static_cast<ReplyStatus>(in.U8());
+  if (result.status < ReplyStatus::kOk || result.status > ReplyStatus::kLeaseFull) in.Fail();
+  result.revision = Revision(in.Varint());
+}
+
+// Appends those of one transaction.
+void DecodeOpResults(FieldDecoder& decoder, std::vector<OpResult>& results) {
+  constexpr std::size_t kMinResultBytes = 2;
+  const std::size_t count = decoder.in.CountOf(kMinResultBytes);
+  if (results.empty()) results.reserve(count);
+  for (std::size_t i = 0; i < count; ++i) DecodeOpResult(decoder, results.emplace_back());
 }
 
 }  // namespace
@@ -357,12 +372,25 @@ TxnBatchWriter::TxnBatchWriter(const TxnClock& clock, std::size_t bytes) {
   encoder.Write(clock.offset_ms);
 }
 
-void TxnBatchWriter::Add(const Txn& txn, std::size_t encoded_size) {
-  TxnWriter<Encoder> writer{{Encoder(bytes_)}};
-  writer.out.Varint(encoded_size);
-  const std::size_t end = bytes_.size() + encoded_size;
-  writer.Add(txn);
-  REQUIRE(bytes_.size() == end);
+void TxnBatchWriter::Add(const Txn& txn, std::size_t encoded_size, std::size_t txns) {
+  REQUIRE(txns == 1 || txns == txn.then.size());
+  AppendEncoded(bytes_, encoded_size + txns * kMaxLengthBytes, [&](BufferEncoder buffer) {
+    TxnWriter<BufferEncoder> writer{{buffer}};
+    if (txns == 1) {
+      writer.out.Varint(encoded_size);
+      const char* const end = writer.out.end() + encoded_size;
+      writer.Add(txn);
+      REQUIRE(writer.out.end() == end);
+      return writer.out;
+    }
+    for (const TxnOp& op : txn.then) {
+      TxnWriter<ByteCounter> sizer{};
+      sizer.Add(op);
+      writer.out.Varint(sizer.out.bytes);
+      writer.Add(op);
+    }
+    return writer.out;
+  });
 }
 
 bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
@@ -411,26 +439,50 @@ std::string Render(const Txn& txn) {
 }
 
 void AppendResult(const TxnResult& result, std::string& results) {
-  FieldEncoder encoder{Encoder(results)};
-  encoder.Write(result.status);
-  encoder.Write(result.revision.value());
-  encoder.out.Varint(result.results.size());
-  for (const OpResult& one : result.results) AppendOpResult(one, encoder);
+  constexpr std::size_t kMaxNumberBytes = 7 * kMaxVarintBytes;  // of an operation or a row
+  std::size_t bytes = 2 * kMaxVarintBytes + 1;
+  for (const OpResult& op : result.results) {
+    bytes += kMaxNumberBytes + (op.value ? op.value->size() : 0);
+    for (const ReplyRow& row : op.rows)
+      bytes += kMaxNumberBytes + row.key.size() + (row.value ? row.value->size() : 0);
+  }
+  AppendEncoded(results, bytes, [&result](BufferEncoder buffer) {
+    FieldWriter<BufferEncoder> encoder{buffer};
+    encoder.Write(result.status);
+    encoder.Write(result.revision.value());
+    encoder.out.Varint(result.results.size());
+    for (const OpResult& one : result.results) AppendOpResult(one, encoder);
+    return encoder.out;
+  });
 }
 
 bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results) {
-  constexpr std::size_t kMinResultBytes = 2;
   results.clear();
   FieldDecoder decoder{Decoder(bytes)};
   while (decoder.in.left() > 0) {
     TxnResult& result = results.emplace_back();
-    result.status = static_cast<ReplyStatus>(decoder.in.U8());
-    if (result.status < ReplyStatus::kOk || result.status > ReplyStatus::kLeaseFull) return false;
-    result.revision = Revision(decoder.in.Varint());
-    result.results.resize(decoder.in.CountOf(kMinResultBytes));
-    for (OpResult& one : result.results) DecodeOpResult(decoder, one);
+    DecodeResultHead(decoder.in, result);
+    DecodeOpResults(decoder, result.results);
   }
   return decoder.in.done();
+}
+
+std::size_t ResultReader::Next(std::size_t max_txns, TxnResult& result) {
+  FieldDecoder decoder{Decoder(rest_)};
+  DecodeResultHead(decoder.in, result);
+  result.results.reserve(max_txns);
+  DecodeOpResults(decoder, result.results);
+  std::size_t txns = 1;
+  for (; txns < max_txns && decoder.in.left() > 0 && result.status == ReplyStatus::kOk; ++txns) {
+    FieldDecoder ahead = decoder;
+    TxnResult next;
+    DecodeResultHead(ahead.in, next);
+    if (next.status != result.status || next.revision != result.revision) break;
+    DecodeOpResults(decoder = ahead, result.results);
+  }
+  REQUIRE(decoder.in.ok());
+  rest_ = decoder.in.Rest();
+  return txns;
 }
 
 std::string Render(const TxnResult& result) {

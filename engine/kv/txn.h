@@ -342,10 +342,13 @@ inline constexpr std::uint8_t kTxnBatchTag = 9;
 // Builds such a command or query: the tag, the clock, then each encoded transaction.
 class TxnBatchWriter {
  public:
+  static constexpr std::size_t kMaxLengthBytes = 5;  // in front of each transaction
+
   // `bytes`: the expected size of the transactions.
   explicit TxnBatchWriter(const TxnClock& clock, std::size_t bytes = 0);
   void Add(const Txn& txn) { Add(txn, EncodedSize(txn)); }
-  void Add(const Txn& txn, std::size_t encoded_size);
+  // If `txns` is more than 1, each of so many operations becomes a transaction of its own.
+  void Add(const Txn& txn, std::size_t encoded_size, std::size_t txns = 1);
   void Add(const TxnOp& op) { Add(Txn{.compares = {}, .then = {op}, .otherwise = {}}); }
   std::size_t size() const { return bytes_.size() - kEnvelopeBytes; }
   std::string Finish() && { return std::move(bytes_.erase(0, kEnvelopeBytes)); }
@@ -405,6 +408,20 @@ struct TxnResult {
 void AppendResult(const TxnResult& result, std::string& results);
 bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results);
 std::string Render(const TxnResult& result);
+
+// Takes the results of a batch apart. Requires: this node's state machine, or a peer's, has encoded them.
+class ResultReader {
+ public:
+  explicit ResultReader(std::string_view results) : rest_(results) {}
+
+  bool at_end() const { return rest_.empty(); }
+  // Decodes the next result into an empty one. While the following ones are kOk like it and have its revision, it appends their
+  // operations too. Returns how many transactions that covers: from 1 to `max_txns`. Requires: it is not at the end.
+  std::size_t Next(std::size_t max_txns, TxnResult& result);
+
+ private:
+  std::string_view rest_;
+};
 
 // A decimal signed 64-bit number in its canonical form: "7", but not "007" or "-0".
 std::optional<std::int64_t> ParseInteger(std::string_view text);

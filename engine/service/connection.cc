@@ -95,10 +95,29 @@ Footprint FootprintOf(const Request& request) {
                               !std::holds_alternative<ListConflicts>(request));
 }
 
+// The operations of a run are alike in all that decides how a transaction is sent, or whether it is refused.
+enum class RunKind : std::uint8_t { kNone, kGets, kPuts, kExpiringPuts, kDeletes };
+struct RunMember {
+  RunKind kind = RunKind::kNone;
+  std::string_view key = {};
+  std::size_t value_bytes = 0;
+  bool returns_value = false;
+};
+
+RunMember RunMemberOf(const TxnOp& op) {
+  if (const auto* const get = std::get_if<GetOp>(&op))
+    return {RunKind::kGets, get->key, 0, get->with_value};
+  if (const auto* const erase = std::get_if<DeleteOp>(&op)) return {RunKind::kDeletes, erase->key};
+  const auto* const put = std::get_if<PutOp>(&op);
+  if (put == nullptr || put->ttl.kind == Ttl::Kind::kKeep) return {};
+  return {put->ttl.has_time() ? RunKind::kExpiringPuts : RunKind::kPuts, put->key,
+          put->value.size()};
+}
+
 }  // namespace
 
 bool Connection::is_full() const {
-  return slots_.size() >= limits_.max_pipeline || request_bytes_ >= limits_.max_buffered_bytes ||
+  return untaken_txns_ >= limits_.max_pipeline || request_bytes_ >= limits_.max_buffered_bytes ||
          result_bytes_ >= limits_.max_buffered_bytes;
 }
 
@@ -145,7 +164,47 @@ void Connection::Submit(Request&& request) {
   slot.request_bytes = BytesOf(slot.request);
   request_bytes_ += slot.request_bytes;
   queued_bytes_ += slot.request_bytes;
+  ++untaken_txns_;
   Analyze(slot);
+  may_extend_ = slot.may_be_in_sequence && slot.summary.operations == 1;
+}
+
+// A run fits into any batch, and none of its transactions exceeds a limit.
+bool Connection::Extend(const TxnOp& op, const Options& options) {
+  constexpr std::size_t kBytesPerTxn = 24;  // besides its strings
+  if (!may_extend_) return false;
+  Slot& slot = slots_.back();
+  auto& execute = std::get<Execute>(slot.request);
+  const RunMember member = RunMemberOf(op);
+  if (member.kind == RunKind::kNone || execute.txn->then.empty() ||
+      member.kind != RunMemberOf(execute.txn->then.front()).kind || execute.shows_versions ||
+      slot.scope != scope_)
+    return false;
+  TxnSummary& summary = slot.summary;
+  const SizeLimits sizes = options.kv.txn_sizes();
+  const std::size_t bytes = member.key.size() + member.value_bytes;
+  const std::size_t longest_key = std::max(summary.longest_key, member.key.size());
+  const std::size_t longest_value = std::max(summary.longest_value, member.value_bytes);
+  if (slot.txns >= std::min({Footprint::kMaxKeys, limits_.max_batch_txns,
+                             options.max_batched_operations, sizes.max_batch_operations}) ||
+      summary.bytes + bytes + kBytesPerTxn * (slot.txns + 1) >
+          std::min({limits_.max_batch_bytes, options.large_write_bytes, sizes.max_batch_bytes}) ||
+      longest_key > sizes.max_key_bytes || longest_value > sizes.max_value_bytes)
+    return false;
+  execute.txn.AddOneOfMany(op, bytes);
+  summary.operations = ++slot.txns;
+  summary.bytes += bytes;
+  summary.longest_key = longest_key;
+  summary.longest_value = longest_value;
+  summary.values_returned += member.returns_value ? 1 : 0;
+  slot.footprint.keys.push_back(Crc32c(member.key));
+  const std::size_t added_bytes = execute.txn.held_bytes() - slot.request_bytes;
+  slot.request_bytes += added_bytes;
+  request_bytes_ += added_bytes;
+  queued_bytes_ += added_bytes;
+  ++untaken_txns_;
+  SOMETIMES(true, "service.run");
+  return true;
 }
 
 void Connection::Analyze(Slot& slot) {
@@ -162,9 +221,13 @@ void Connection::Analyze(Slot& slot) {
 }
 
 std::optional<Result> Connection::TakeResult() {
-  std::optional<Result> result = has_result() ? std::move(slots_.front().result) : std::nullopt;
-  if (!result) return result;
-  result_bytes_ -= slots_.front().result_bytes;
+  std::optional<Result> result;
+  if (!has_result()) return result;
+  Slot& slot = slots_.front();
+  HeldResult& held = slot.results[slot.taken++];
+  result_bytes_ -= held.bytes;
+  untaken_txns_ -= result.emplace(std::move(held.result)).txns;
+  if (!slot.is_finished() || slot.taken < slot.results.size()) return result;
   slots_.pop_front();
   ++first_;
   return result;
@@ -174,6 +237,7 @@ std::optional<Result> Connection::TakeResult() {
 
 void Connection::Start(const Context& context, SharedParts& parts) {
   claimed_until_ = kNever;
+  may_extend_ = false;
   for (const std::uint64_t end = first_ + slots_.size(); next_ < end; ++next_) {
     if (finished_ < sequence_end_ || StartsSequence(context, parts.sequences)) break;
     Slot& slot = SlotOf(next_);
@@ -191,13 +255,14 @@ bool Connection::StartsSequence(const Context& context, Sequences& sequences) {
       first.may_be_in_sequence && !IsLockedOut(context.replica().catalogue(), first);
   if (!has_dependent_requests_ || KeyPathOf(context, first).kind != KeyPath::Kind::kUsual)
     return false;
-  if (finished_ < next_ || (FreeResultBytes() == 0 && next_ != first_)) return true;
+  if (finished_ < next_ || (FreeResultBytes() == 0 && !IsAwaited(next_))) return true;
   Sequence sequence(context, first.scope, FreeResultBytes(), typical_read_bytes_);
   for (std::uint64_t number = next_; number < first_ + slots_.size(); ++number) {
     const Slot& slot = SlotOf(number);
     if (!slot.may_be_in_sequence || slot.scope != first.scope ||
         KeyPathOf(context, slot).kind != KeyPath::Kind::kUsual ||
-        !sequence.TryAdd(context, std::get<Execute>(slot.request), slot.summary, slot.footprint))
+        !sequence.TryAdd(context, std::get<Execute>(slot.request), slot.summary, slot.footprint,
+                         slot.txns))
       break;
   }
   has_dependent_requests_ = sequence.has_dependency();
@@ -216,6 +281,11 @@ void Connection::Rewind(std::uint64_t number, ResultSink::Restart restart) {
   for (; next_ > number; --next_) {
     Slot& slot = SlotOf(next_ - 1);
     queued_bytes_ += slot.request_bytes;
+    if (!slot.results.empty()) {
+      SOMETIMES(true, "service.run_continued");
+      std::get<Execute>(slot.request).txn.KeepLast(slot.txns);
+      Analyze(slot);
+    }
     slot.may_be_in_sequence = restart == ResultSink::Restart::kAsBefore;
   }
   sequence_end_ = number;
@@ -233,14 +303,14 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
     }
     if (UsesWatches(slot.request)) watches_ = {};
     if (std::holds_alternative<Watch>(slot.request)) watches_.Fail();
-    context.Finish({id_, next_}, LockedOut());
+    FinishNext(context, LockedOut());
     return true;
   }
   if (context.replica().catalogue().restores().empty()) awaits_restore_until_ = kNever;
   if (!slot.is_checked) {
     slot.is_checked = true;
     if (std::optional<Result> result = ResultWithoutEngine(context, slot)) {
-      context.Finish({id_, next_}, *std::move(result));
+      FinishNext(context, *std::move(result));
       return true;
     }
     if (slot.summary.writes && slot.request_bytes >= context.options.large_write_bytes) {
@@ -284,7 +354,7 @@ bool Connection::TryRefuse(const Context& context, const Slot& slot, KeyPath pat
     if (&slot == &slots_.back()) awaits_drain_until_ = kNever;
   }
   if (std::holds_alternative<Watch>(slot.request)) watches_.Fail();
-  context.Finish({id_, next_}, NotApplied(path.refusal));
+  FinishNext(context, NotApplied(path.refusal));
   return true;
 }
 
@@ -295,6 +365,7 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   const std::size_t value_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
   PendingWrite write{.ticket = {id_, next_},
                      .txn = {},
+                     .txns = slot.txns,
                      .summary = slot.summary,
                      .bytes = EncodedSize(*execute.txn),
                      .expected_bytes = values * value_bytes,
@@ -341,7 +412,7 @@ bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, S
 
 // A write cannot be deferred once it is sent, so the space for its values is checked before.
 bool Connection::HasSpaceForValues(std::size_t values, std::size_t value_bytes) const {
-  return values == 0 || next_ == first_ ||
+  return values == 0 || IsAwaited(next_) ||
          (returned_values_ + values <= limits_.max_returned_values &&
           returned_values_ * value_bytes < FreeResultBytes());
 }
@@ -357,7 +428,7 @@ bool Connection::IsUnblocked(const Slot& slot) {
 void Connection::LockStarted() {
   for (unlocked_ = std::max(unlocked_, first_); unlocked_ < next_; ++unlocked_) {
     Slot& slot = SlotOf(unlocked_);
-    if (slot.result) continue;
+    if (slot.is_finished()) continue;
     locks_.Add(slot.footprint);
     slot.holds_locks = true;
   }
@@ -388,7 +459,7 @@ void Connection::AddRead(const Context& context, Slot& slot, Execute& execute) {
   const Ticket ticket{id_, next_};
   std::variant<ReadOptions, Result> planned = PlanRead(context, slot.scope, execute);
   if (auto* const result = std::get_if<Result>(&planned))
-    return context.Finish(ticket, std::move(*result));
+    return FinishNext(context, std::move(*result));
   auto& options = std::get<ReadOptions>(planned);
   const bool is_history = slot.summary.is_history;
   const GroupId group = slot.scope.group;
@@ -397,7 +468,7 @@ void Connection::AddRead(const Context& context, Slot& slot, Execute& execute) {
   if (slot.uses_fallback) options.kind = RequestKind::kFallbackRead;
   reads_.push_back({ticket, options, std::move(execute.txn),
                     execute.at_least ? Payload(Encode(*execute.at_least)) : Payload(),
-                    slot.summary.has_range && !is_history});
+                    slot.summary.has_range && !is_history, slot.txns, slot.summary.has_range});
 }
 
 void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot) {
@@ -425,11 +496,11 @@ void Connection::SendReads(const Context& context, Reads& reads) {
   if (reads_in_flight_ > 0 || reads_.empty()) return;
   const PendingRead& first = reads_.front();
   const std::size_t space = FreeResultBytes();
-  if (space == 0 && first.ticket.number != first_) return;
+  if (space == 0 && !IsAwaited(first.ticket.number)) return;
   // An unfinished read before this one is a long one. Its result may take all the space.
   for (std::uint64_t number = first_; number < first.ticket.number; ++number) {
     const Slot& earlier = SlotOf(number);
-    if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.result) return;
+    if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.is_finished()) return;
   }
   reads_in_flight_ = reads.Add(
       context, reads_, space / typical_read_bytes_,
@@ -453,6 +524,10 @@ std::optional<GroupId> Connection::HandOverHistoryRead(std::uint64_t number) {
 }
 
 void Connection::FinishRead(const Slot& slot, const Result& result) {
+  if (!slot.is_finished()) {
+    SOMETIMES(true, "service.run_continued");
+    return reads_.front().KeepLast(slot.txns);
+  }
   reads_.pop_front();
   --reads_in_flight_;
   if (!std::holds_alternative<Watch>(slot.request)) return;
@@ -463,19 +538,25 @@ void Connection::FinishRead(const Slot& slot, const Result& result) {
 void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& result) {
   const Catalogue& catalogue = replica.catalogue();
   Slot& slot = SlotOf(number);
-  REQUIRE(!slot.result);
+  const std::size_t txns = result.txns;
+  REQUIRE(txns >= 1 && txns <= slot.txns);
   // This node may have learned of the restore only while the read waited for the replica.
   if (!slot.footprint.writes && IsLockedOut(catalogue, slot)) result = LockedOut();
-  if (slot.holds_locks) locks_.Remove(slot.footprint);
-  request_bytes_ -= slot.request_bytes;
-  returned_values_ -= slot.values_returned;
-  slot.result_bytes = BytesOf(result);
+  result.txns = txns;
+  slot.txns -= txns;
+  if (slot.is_finished()) {
+    if (slot.holds_locks) locks_.Remove(slot.footprint);
+    request_bytes_ -= slot.request_bytes;
+    returned_values_ -= slot.values_returned;
+    ++finished_;
+  }
+  std::size_t bytes = BytesOf(result);
   if (const auto* const run = std::get_if<RunProcedure>(&slot.request))
-    slot.result_bytes += run->procedure->reply_bytes();
-  result_bytes_ += slot.result_bytes;
+    bytes += run->procedure->reply_bytes();
+  result_bytes_ += bytes;
   if (slot.values_returned > 0)
     typical_value_bytes_ =
-        std::max(slot.result_bytes / slot.values_returned, typical_value_bytes_.value_or(0) / 2);
+        std::max(bytes / slot.values_returned, typical_value_bytes_.value_or(0) / 2);
   if (!result.outcome.token.empty()) {
     Payload& token = tokens_[slot.scope.group];
     token = MergeTokens(token, result.outcome.token, &replica, slot.scope.group);
@@ -488,13 +569,13 @@ void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& r
   }
   const bool is_read = reads_in_flight_ > 0 && reads_.front().ticket.number == number;
   if (is_read || (number < sequence_end_ && slot.summary.values_returned > 0))
-    typical_read_bytes_ = std::max(
-        {slot.result_bytes, typical_read_bytes_ - typical_read_bytes_ / 8, std::size_t{1}});
+    typical_read_bytes_ =
+        std::max({bytes / txns, typical_read_bytes_ - typical_read_bytes_ / 8, std::size_t{1}});
   if (is_read) FinishRead(slot, result);
-  if (number < sequence_end_) std::get<Execute>(slot.request).txn = {};
-  ++finished_;
+  if (number < sequence_end_ && slot.is_finished()) std::get<Execute>(slot.request).txn = {};
   result.group = slot.scope.group;
-  slot.result.emplace(std::move(result));
+  if (slot.results.empty()) slot.results.reserve(txns == 1 ? 1 + slot.txns : 1);
+  slot.results.emplace_back(std::move(result), bytes);
 }
 
 }  // namespace quorate::service

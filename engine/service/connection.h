@@ -4,6 +4,7 @@
 //   with it is in flight (key_locks.h), so it sees the effects of all earlier requests and of no later one. Consecutive
 //   writes that share a batch do not wait for each other, because a batch runs in order. Nor do consecutive procedures.
 //   Once a read and a write have had to wait for each other, the next transactions go as a sequence (sequences.h).
+//   A run (api/service.h) is one request here. It is finished once all its transactions have a result.
 // Limits: see `Limits`. The caller stops submitting while the connection is full.
 #pragma once
 #include <cstddef>
@@ -48,7 +49,9 @@ class Connection final : public ConnectionView {
 
   const Scope& scope() const override { return scope_; }
   bool is_full() const override;
-  bool has_result() const override { return !slots_.empty() && slots_.front().result; }
+  bool has_result() const override {
+    return !slots_.empty() && slots_.front().taken < slots_.front().results.size();
+  }
   bool is_idle() const override { return slots_.empty(); }
   bool is_watching() const override { return is_watching_; }
   std::size_t held_bytes() const override {
@@ -64,6 +67,7 @@ class Connection final : public ConnectionView {
   // Waits for replicas last at most this long from now on.
   void LimitWaits(Duration limit) { wait_limit_ = limit; }
   void Submit(Request&& request);
+  bool Extend(const TxnOp& op, const Options& options);
   std::optional<Result> TakeResult();
   bool has_unstarted() const {
     return next_ < first_ + slots_.size() || (reads_in_flight_ == 0 && !reads_.empty());
@@ -79,6 +83,12 @@ class Connection final : public ConnectionView {
   std::optional<GroupId> HandOverHistoryRead(std::uint64_t number);
 
  private:
+  struct HeldResult {
+    HeldResult(Result&& finished, std::size_t held) : result(std::move(finished)), bytes(held) {}
+
+    Result result;
+    std::size_t bytes;
+  };
   struct Slot {
     Slot(Request&& submitted, const Scope& in) : request(std::move(submitted)), scope(in) {}
 
@@ -94,8 +104,11 @@ class Connection final : public ConnectionView {
     OwnedTxn compares;                // of the watched keys, for a procedure
     ClaimWait claim_wait;
     bool holds_locks = false;
-    std::optional<Result> result;
-    std::size_t result_bytes = 0;
+    std::size_t txns = 1;  // that have no result yet
+    absl::InlinedVector<HeldResult, 1> results;
+    std::size_t taken = 0;  // of these
+
+    bool is_finished() const { return txns == 0; }
   };
 
   // The leader answers a logged request before this node has applied it.
@@ -106,6 +119,12 @@ class Connection final : public ConnectionView {
 
   Slot& SlotOf(std::uint64_t number) { return slots_[static_cast<std::size_t>(number - first_)]; }
   std::size_t FreeResultBytes() const;
+  // Whether the client waits for this request. It then proceeds without buffer space.
+  bool IsAwaited(std::uint64_t number) const { return number == first_ && !has_result(); }
+  // Answers the next request, which has not started.
+  void FinishNext(const Context& context, Result&& result) {
+    context.Finish({id_, next_}, std::move(result), SlotOf(next_).txns);
+  }
   Payload TokenOf(GroupId group) const;
   // Whether this node's state is older than the one that such a request has seen.
   bool IsAheadOfReplica(const Context& context, GroupId group,
@@ -143,6 +162,8 @@ class Connection final : public ConnectionView {
   std::uint64_t next_ = 0;          // of the first request that has not started
   std::uint64_t finished_ = 0;      // how many have a result
   std::uint64_t sequence_end_ = 0;  // after the last request that started in a sequence
+  std::size_t untaken_txns_ = 0;
+  bool may_extend_ = false;  // the last request is new, and may become a run
   bool has_dependent_requests_ = false;
   // Locks are taken only when a later request could conflict. The requests from here to `next_` hold none yet: either
   // they are all reads, or one other request, or writes of one batch.

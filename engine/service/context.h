@@ -59,8 +59,9 @@ class EngineQueue {
 class ResultSink {
  public:
   virtual ~ResultSink() = default;
+  // Answers the next `result.txns` transactions of the request.
   virtual void Finish(Ticket ticket, Result&& result) = 0;
-  // The read was not evaluated.
+  // The read, or the rest of its run, was not evaluated.
   virtual void Defer(Ticket ticket) = 0;
   // This request of a sequence, and the later ones, have had no effect and start again.
   enum class Restart : std::uint8_t { kAsBefore, kSeparately };
@@ -99,11 +100,14 @@ struct Context {
   const Acknowledged& acknowledged;
 
   const Replica& replica() const { return host.replica(); }
-  void Finish(Ticket ticket, Result&& result) const {
+  void Finish(Ticket ticket, Result&& result, std::size_t txns = 1) const {
     result.clock = clock;
+    result.txns = txns;
     sink.Finish(ticket, std::move(result));
   }
-  void Finish(Ticket ticket, const Result& result) const { Finish(ticket, Result(result)); }
+  void Finish(Ticket ticket, const Result& result, std::size_t txns = 1) const {
+    Finish(ticket, Result(result), txns);
+  }
 };
 
 TxnClock ClockOf(const Replica& replica, Now now);

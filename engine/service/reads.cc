@@ -12,7 +12,7 @@ namespace quorate::service {
 bool Reads::HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read) {
   const KvLimits& kv = context.options.kv;
   return read.is_batchable() && read.options == batch.options &&
-         batch.tickets.size() < context.limits.max_batch_txns &&
+         batch.txns + read.txns <= context.limits.max_batch_txns &&
          batch.expected_bytes < QueryBudget(kv.max_range_bytes) &&
          batch.query.size() + read.bytes <=
              std::min(context.limits.max_batch_bytes, kv.max_txn_bytes);
@@ -24,6 +24,10 @@ std::uint64_t Reads::StartLoad(const Context& context, const PendingReads& reads
   const PendingRead& first = reads.front();
   const StateMachine* const machine = context.host.machine(first.options.scope.group);
   if (machine == nullptr) return RowLoader::kNoLoad;
+  if (keys_since_miss_ >= context.options.kv.min_examined_keys &&
+      FitsIntoCache(machine->meta(), *loader_) &&
+      std::ranges::none_of(reads, &PendingRead::reads_range))
+    return RowLoader::kNoLoad;
   absl::InlinedVector<std::string_view, 64> keys;
   NeededRows ranges(context.options.kv);
   std::size_t count = 0;
@@ -32,10 +36,11 @@ std::uint64_t Reads::StartLoad(const Context& context, const PendingReads& reads
     const TxnSummary summary = Summarize(*read.txn);
     keys.insert(keys.end(), summary.keys.begin(), summary.keys.end());
     if (summary.has_range) ranges.AddRangesOf(*read.txn);
-    if (++count >= max_count || count >= context.limits.max_batch_txns || !read.is_batchable())
-      break;
+    count += read.txns;
+    if (count >= max_count || count >= context.limits.max_batch_txns || !read.is_batchable()) break;
   }
   const std::uint64_t load = loader_->Load(machine->space(), keys, ReadNeed::kValue);
+  keys_since_miss_ = load == RowLoader::kNoLoad ? keys_since_miss_ + keys.size() : 0;
   return std::max(load, ranges.Load(*loader_, machine->space()));
 }
 
@@ -53,7 +58,7 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
   }
   ReadBatch& batch = *open;
   batch.tries_left = context.options.max_load_tries;
-  SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
+  SOMETIMES(!batch.members.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
   // A token of a later era does not cover the late writes of an earlier one.
@@ -63,13 +68,15 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
       !NamesLateWrites(context.replica(), group, batch.request.token))
     batch.request.token = first.at_least;
   std::size_t count = 0;
+  std::size_t txns = 0;
   for (const PendingRead& read : reads) {
-    if (count > 0 &&
-        (count >= max_count || !first.is_batchable() || !HasRoom(context, batch, read)))
+    if (count > 0 && (txns >= max_count || !first.is_batchable() || !HasRoom(context, batch, read)))
       break;
-    batch.query.Add(*read.txn, read.bytes);
-    batch.tickets.push_back(read.ticket);
-    batch.expected_bytes += result_bytes;
+    batch.query.Add(*read.txn, read.bytes, read.txns);
+    batch.members.push_back({read.ticket, read.txns});
+    batch.txns += read.txns;
+    batch.expected_bytes += read.txns * result_bytes;
+    txns += read.txns;
     ++count;
   }
   if (first.is_batchable()) return count;
@@ -108,7 +115,7 @@ void Reads::Send(const Context& context, ReadBatch batch) {
   request.require_mode = batch.options.required_mode;
   if (request.payload.empty()) request.payload = std::move(batch.query).FinishPayload();
   if (loader_ != nullptr && batch.load > loader_->last_finished()) batch.tries_left = 0;
-  const Ticket ticket = batch.tickets.front();
+  const Ticket ticket = batch.members.front().ticket;
   context.engine.Send(Part::kReads, ticket, request, batch.closed_at);
   sent_.emplace(ticket, std::move(batch));
 }
@@ -122,6 +129,7 @@ void Reads::AwaitLoad(Ticket batch, std::uint64_t load) {
   sent.load = load;
   sent.awaits_load = true;
   --sent.tries_left;
+  keys_since_miss_ = 0;
 }
 
 void Reads::OnWakeup(const Context& context, Ticket batch) {
@@ -143,22 +151,22 @@ void Reads::OnOutcome(const Context& context, Ticket batch, const Outcome& outco
 void Reads::Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome) {
   const Scope& scope = batch.options.scope;
   if (outcome.kind != OutcomeKind::kDone) {
-    for (const Ticket ticket : batch.tickets) context.Finish(ticket, ResultOf(scope, outcome));
+    for (const auto& [ticket, txns] : batch.members)
+      context.Finish(ticket, ResultOf(scope, outcome), txns);
     return;
   }
-  std::vector<TxnResult> results;
-  results.reserve(batch.tickets.size());
-  const bool are_results = DecodeTxnResults(ResultsOf(outcome.result.bytes()), results);
-  REQUIRE(are_results && results.empty() == outcome.result.empty());
-  for (std::size_t i = 0; i < batch.tickets.size(); ++i) {
-    if (i >= results.size()) {
-      SOMETIMES(true, "service.read_deferred");
-      context.sink.Defer(batch.tickets[i]);
-      continue;
+  ResultReader results(ResultsOf(outcome.result.bytes()));
+  REQUIRE(results.at_end() == outcome.result.empty());
+  for (const auto& [ticket, txns] : batch.members) {
+    std::size_t left = txns;
+    while (left > 0 && !results.at_end()) {
+      Result result = ResultOf(scope, outcome);
+      const std::size_t answered = results.Next(left, result.body.emplace<TxnResult>());
+      left -= answered;
+      context.Finish(ticket, std::move(result), answered);
     }
-    Result result = ResultOf(scope, outcome);
-    result.body.emplace<TxnResult>(std::move(results[i]));
-    context.Finish(batch.tickets[i], std::move(result));
+    SOMETIMES(left > 0, "service.read_deferred");
+    if (left > 0) context.sink.Defer(ticket);
   }
 }
 

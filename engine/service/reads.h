@@ -7,6 +7,7 @@
 //   Reads of rows that are not cached form batches of their own, which are sent once a load (row_loader.h) has cached the rows.
 //   To the engine they are merely later requests, so the disk delays no other connection. If the host finds that a batch
 //   needs further rows from the disk, the batch waits for their load and is sent again, a few times at most.
+//   In a namespace that fits into the cache, keys are examined only for a while after a miss. The host notices the next one.
 // Limits: if no load finishes for `election_timeout_max`, the waiting batches read the disk from the event loop. So a node whose
 //   reads hang stops responding, and its peers replace it as leader and raise the alarm.
 #pragma once
@@ -38,15 +39,22 @@ struct PendingRead {
   OwnedTxn txn;
   Payload at_least = {};   // a token that the client brought, which this node may not have reached
   bool has_range = false;  // which can take long without returning much
+  std::size_t txns = 1;    // more in a run
+  bool reads_range = false;  // also of a history
   std::size_t bytes = EncodedSize(*txn);
 
+  void KeepLast(std::size_t count) {
+    txn.KeepLast(txns = count);
+    bytes = EncodedSize(*txn);
+  }
   bool is_batchable() const { return !has_range && at_least.empty(); }
 };
 using PendingReads = std::deque<PendingRead, PoolAllocator<PendingRead>>;
 
 class Reads {
  public:
-  // Puts the first reads of one connection into one batch, and returns how many: at least one, and at most `max_count`.
+  // Puts the first reads of one connection into one batch, and returns how many: at least one, and no more once they have
+  // `max_count` transactions.
   // `token`: what the connection has seen. `result_bytes`: the expected size of each result.
   std::size_t Add(const Context& context, const PendingReads& reads, std::size_t max_count,
                   const Payload& token, std::size_t result_bytes);
@@ -69,12 +77,17 @@ class Reads {
   void OnWakeup(const Context& context, Ticket batch);
 
  private:
+  struct Member {
+    Ticket ticket;
+    std::size_t txns = 0;
+  };
   // Named by the ticket of its first read.
   struct ReadBatch {
     ReadOptions options;
     std::uint64_t load = RowLoader::kNoLoad;
     MonoTime closed_at = {};
-    std::vector<Ticket> tickets = {};
+    std::vector<Member> members = {};
+    std::size_t txns = 0;
     TxnBatchWriter query = TxnBatchWriter({});  // while it is open
     std::size_t expected_bytes = 0;
     ClientRequest request = {};
@@ -95,6 +108,7 @@ class Reads {
   std::uint64_t last_finished_ = 0;                  // as of the last `Flush` with waiting batches
   MonoTime hung_at_;                                 // unless another load finishes before
   std::map<Ticket, ReadBatch> sent_;
+  std::uint64_t keys_since_miss_ = 0;  // that were examined
 };
 
 }  // namespace quorate::service

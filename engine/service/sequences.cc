@@ -65,13 +65,13 @@ bool Sequence::MayContain(const Execute& execute, const TxnSummary& summary) {
          !execute.uses_watches;
 }
 
-bool Sequence::Suits(const Context& context, const Execute& execute,
-                     const TxnSummary& summary) const {
+bool Sequence::Suits(const Context& context, const Execute& execute, const TxnSummary& summary,
+                     std::size_t txns) const {
   const KvLimits& kv = context.options.kv;
   const std::size_t max_values = kv.max_txn_bytes / kv.max_value_bytes;
   // The values that earlier transactions return must not make this one too big.
-  if (!may_read_ || summary.Exceeds(kv.txn_sizes()) || summary.values_returned > max_values ||
-      max_reply_bytes_ > kv.max_txn_bytes)
+  if (!may_read_ || summary.Exceeds(kv.txn_sizes()) ||
+      summary.values_returned > max_values * txns || max_reply_bytes_ > kv.max_txn_bytes)
     return false;
   if (path_ == WritePath::kLog) return true;
   // The entry of an eventual era repeats each value that it refreshes. A row that it writes has no version yet.
@@ -80,20 +80,22 @@ bool Sequence::Suits(const Context& context, const Execute& execute,
 }
 
 bool Sequence::TryAdd(const Context& context, const Execute& execute, const TxnSummary& summary,
-                      const Footprint& footprint) {
+                      const Footprint& footprint, std::size_t txns) {
   const Limits& limits = context.limits;
   const std::size_t max_bytes = std::min(limits.max_batch_bytes, context.options.kv.max_txn_bytes);
   const bool starts_version = shown_.NeedsNewVersion(footprint);
-  if (members_.size() >= limits.max_batch_txns || values_ * value_bytes_ >= 2 * max_reply_bytes_ ||
-      batch_.size() + EncodedSize(*execute.txn) > max_bytes || !Suits(context, execute, summary) ||
-      (starts_version && path_ != WritePath::kLog))
+  const std::size_t bytes = EncodedSize(*execute.txn);
+  if (txns_ + txns > limits.max_batch_txns || values_ * value_bytes_ >= 2 * max_reply_bytes_ ||
+      batch_.size() + bytes + TxnBatchWriter::kMaxLengthBytes * (txns - 1) > max_bytes ||
+      !Suits(context, execute, summary, txns) || (starts_version && path_ != WritePath::kLog))
     return false;
   if (starts_version) {
     batch_.Add(BatchOp{.starts_version = true});
     shown_ = {};
   }
-  batch_.Add(*execute.txn);
-  members_.push_back({summary.writes, starts_version});
+  batch_.Add(*execute.txn, bytes, txns);
+  members_.push_back({summary.writes, starts_version, txns});
+  txns_ += txns;
   values_ += summary.values_returned;
   refreshes_ += summary.refreshes;
   if (execute.shows_versions) shown_.Add(footprint);
@@ -142,20 +144,21 @@ void Sequences::OnOutcome(const Context& context, Ticket first, const Outcome& o
   std::size_t next = 1;  // after the result of the leading BatchOp
   for (const Sequence::Member& member : sequence->members_) {
     next += member.starts_version ? 1 : 0;
-    Result result = ResultOf(sequence->scope_, outcome);
-    result.started_ms = sequence->started_ms_;
-    if (results.empty()) {
-      result = WithoutResult(std::move(result), member.writes);
-    } else if (next >= results.size()) {
-      return context.sink.Rewind(ticket, ResultSink::Restart::kAsBefore);
-    } else if (!member.writes && ShowsOverdueKey(results[next], result.started_ms)) {
-      result = NotApplied(Refusal::kTimeout);
-    } else {
-      result.body.emplace<TxnResult>(std::move(results[next]));
+    for (std::size_t i = 0; i < member.txns; ++i, ++next) {
+      Result result = ResultOf(sequence->scope_, outcome);
+      result.started_ms = sequence->started_ms_;
+      if (results.empty()) {
+        result = WithoutResult(std::move(result), member.writes);
+      } else if (next >= results.size()) {
+        return context.sink.Rewind(ticket, ResultSink::Restart::kAsBefore);
+      } else if (!member.writes && ShowsOverdueKey(results[next], result.started_ms)) {
+        result = NotApplied(Refusal::kTimeout);
+      } else {
+        result.body.emplace<TxnResult>(std::move(results[next]));
+      }
+      context.Finish(ticket, std::move(result));
     }
-    context.Finish(ticket, std::move(result));
     ++ticket.number;
-    ++next;
   }
 }
 

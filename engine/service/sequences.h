@@ -26,9 +26,9 @@ class Sequence {
 
   // Whether the request's options allow it to be in any sequence.
   static bool MayContain(const Execute& execute, const TxnSummary& summary);
-  // false: it ends before this transaction. Requires: `MayContain`.
+  // false: it ends before this request. `txns`: more than 1 in a run. Requires: `MayContain`.
   bool TryAdd(const Context& context, const Execute& execute, const TxnSummary& summary,
-              const Footprint& footprint);
+              const Footprint& footprint, std::size_t txns);
 
   // Whether it has a read and a write that would otherwise wait for each other.
   bool has_dependency() const { return has_dependency_; }
@@ -41,9 +41,11 @@ class Sequence {
   struct Member {
     bool writes = false;
     bool starts_version = false;
+    std::size_t txns = 1;
   };
 
-  bool Suits(const Context& context, const Execute& execute, const TxnSummary& summary) const;
+  bool Suits(const Context& context, const Execute& execute, const TxnSummary& summary,
+             std::size_t txns) const;
 
   Scope scope_;
   WritePath path_;
@@ -53,6 +55,7 @@ class Sequence {
   std::uint64_t started_ms_;
   TxnBatchWriter batch_;
   std::vector<Member> members_;
+  std::size_t txns_ = 0;
   std::size_t values_ = 0;
   std::size_t refreshes_ = 0;
   KeyLocks reads_;

@@ -48,6 +48,9 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   }
   void LimitWaits(ConnectionId id, Duration limit, MonoTime now) override;
   void Submit(ConnectionId id, Request&& request) override;
+  bool Extend(ConnectionId id, const TxnOp& op) override {
+    return At(id).connection.Extend(op, options_);
+  }
   std::optional<Result> TakeResult(ConnectionId id) override;
   WatchHub& watches() override { return watches_; }
   const WatchHub& watches() const { return watches_; }

@@ -15,6 +15,7 @@ namespace quorate::service {
 namespace {
 
 constexpr std::size_t kTypicalWrites = 16;
+constexpr std::size_t kLengthBytes = 4;  // in front of each transaction of a batch
 
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
@@ -66,14 +67,35 @@ WritePath Writes::PathOfBatch(const Context& context, const WriteBatch& batch) {
 }
 
 void Writes::WriteBatch::Append(PendingWrite&& write) {
-  constexpr std::size_t kLengthBytes = 4;
-  bytes += write.bytes + kLengthBytes;
+  txns += write.txns;
+  bytes += write.bytes + kLengthBytes * write.txns;
   operations += write.summary.operations;
   values_returned += ValuesReturnedBy(write.summary);
   expected_bytes += write.expected_bytes;
   refreshes += write.summary.refreshes;
   needs_version4 |= write.summary.needs_version4 || write.starts_version;
   writes.push_back(std::move(write));
+}
+
+void Writes::WriteBatch::DissolveRuns() {
+  if (txns == writes.size()) return;
+  SOMETIMES(true, "service.run_dissolved");
+  for (PendingWrite& write : std::exchange(writes, {})) {
+    if (write.txns == 1) {
+      writes.push_back(std::move(write));
+      continue;
+    }
+    const OwnedTxn run = std::move(write.txn);
+    write.txn = {};
+    write.txns = 1;
+    for (const TxnOp& op : run->then) {
+      PendingWrite& one = writes.emplace_back(write);
+      one.txn = {op};
+      one.summary = Summarize(*one.txn);
+      one.bytes = EncodedSize(*one.txn);
+      write.starts_version = false;
+    }
+  }
 }
 
 bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
@@ -95,8 +117,8 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
                                     ? open->refreshes + write.summary.refreshes
                                     : 0;
   return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
-         open->writes.size() < context.limits.max_batch_txns &&
-         open->bytes + write.bytes <= max_bytes &&
+         open->txns + write.txns <= context.limits.max_batch_txns &&
+         open->bytes + write.bytes + kLengthBytes * (write.txns - 1) <= max_bytes &&
          open->operations + write.summary.operations <=
              std::min(sizes.max_batch_operations, context.options.max_batched_operations) &&
          open->values_returned + ValuesReturnedBy(write.summary) <= max_values;
@@ -157,10 +179,10 @@ void Writes::SendNow(const Context& context, WriteBatch batch) {
   const bool has_versions = std::ranges::any_of(batch.writes, &PendingWrite::starts_version);
   // The mode has switched since the batch was formed, and an eventual entry has one version.
   if (has_versions && path == WritePath::kEventual) return Split(context, std::move(batch));
-  TxnBatchWriter command(context.clock, batch.bytes);
+  TxnBatchWriter command(context.clock, batch.bytes + batch.txns);
   for (const PendingWrite& write : batch.writes) {
     if (write.starts_version) command.Add(BatchOp{.starts_version = true});
-    command.Add(*write.txn, write.bytes);
+    command.Add(*write.txn, write.bytes, write.txns);
   }
   ClientRequest request = RequestIn(batch.options.scope, RequestKind::kWrite, {});
   request.payload = std::move(command).FinishPayload();
@@ -173,6 +195,7 @@ void Writes::SendNow(const Context& context, WriteBatch batch) {
 }
 
 void Writes::SendLegacy(const Context& context, WriteBatch batch) {
+  batch.DissolveRuns();
   const auto is_only_puts = &PendingWrite::is_only_puts;
   if (batch.writes.size() > 1 && !std::ranges::all_of(batch.writes, is_only_puts))
     return Split(context, std::move(batch));
@@ -267,48 +290,38 @@ void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& 
                                 refusal == Refusal::kTooBig || refusal == Refusal::kClockSkewed ||
                                 (refusal == Refusal::kNoSpace &&
                                  std::any_of(batch.writes.begin(), batch.writes.end(), deletes));
-  if (may_concern_some && batch.writes.size() > 1) return Split(context, std::move(batch));
+  if (may_concern_some && batch.txns > 1) return Split(context, std::move(batch));
   FinishAll(context, std::move(batch), result);
-}
-
-std::vector<std::optional<TxnResult>> Writes::ResultsIn(const WriteBatch& batch,
-                                                        std::string_view reply) {
-  if (batch.writes.front().request_id) return {ResultOfRetry(*batch.writes.front().txn, reply)};
-  ReplyHead head;
-  std::vector<TxnResult> logged;
-  logged.reserve(batch.writes.size());
-  const bool is_reply = DecodeReplyHead(reply, head) && DecodeTxnResults(ResultsOf(reply), logged);
-  REQUIRE(is_reply);
-  std::vector<std::optional<TxnResult>> results(batch.writes.size());
-  std::size_t next = 0;
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    const PendingWrite& write = batch.writes[i];
-    next += write.starts_version ? 1 : 0;
-    if (!logged.empty()) {
-      REQUIRE(next < logged.size());
-      results[i] = std::move(logged[next++]);
-    } else if (head.status == ReplyStatus::kOk) {
-      results[i] = ResultOfRetry(*write.txn, reply);
-    }
-  }
-  return results;
 }
 
 void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& outcome) {
   context.budget.Release(context, batch.writes.front().ticket);
-  std::vector<std::optional<TxnResult>> results = ResultsIn(batch, outcome.result.bytes());
-  for (std::size_t i = 0; i < batch.writes.size(); ++i) {
-    const PendingWrite& write = batch.writes[i];
-    Result result = ResultOf(batch.options.scope, outcome);
-    result.started_ms = batch.started_ms;
-    if (std::optional<TxnResult>& own = results[i]) {
-      result.body.emplace<TxnResult>(*std::move(own));
-    } else {
-      SOMETIMES(true, "service.result_lost");
-      result.outcome.kind = OutcomeKind::kUnknown;
-      result.failure = Failure::kResultLost;
+  const std::string_view reply = outcome.result.bytes();
+  ReplyHead head;
+  const bool is_reply = DecodeReplyHead(reply, head);
+  REQUIRE(is_reply);
+  ResultReader logged(ResultsOf(reply));
+  const bool has_id = batch.writes.front().request_id.has_value();
+  const bool has_results = !has_id && !logged.at_end();
+  if (!has_results) batch.DissolveRuns();
+  for (const PendingWrite& write : batch.writes) {
+    if (TxnResult of_version; has_results && write.starts_version) logged.Next(1, of_version);
+    for (std::size_t left = write.txns, answered = 1; left > 0; left -= answered) {
+      Result result = ResultOf(batch.options.scope, outcome);
+      result.started_ms = batch.started_ms;
+      if (has_results) {
+        answered = logged.Next(left, result.body.emplace<TxnResult>());
+      } else if (std::optional<TxnResult> own = has_id || head.status == ReplyStatus::kOk
+                                                    ? ResultOfRetry(*write.txn, reply)
+                                                    : std::nullopt) {
+        result.body.emplace<TxnResult>(*std::move(own));
+      } else {
+        SOMETIMES(true, "service.result_lost");
+        result.outcome.kind = OutcomeKind::kUnknown;
+        result.failure = Failure::kResultLost;
+      }
+      context.Finish(write.ticket, std::move(result), answered);
     }
-    context.Finish(write.ticket, std::move(result));
   }
   SendNextQueued(context, batch.options, std::move(batch.queued));
 }
@@ -316,6 +329,7 @@ void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& out
 void Writes::Split(const Context& context, WriteBatch batch) {
   SOMETIMES(true, "service.batch_split");
   context.budget.Release(context, batch.writes.front().ticket);
+  batch.DissolveRuns();
   std::map<ConnectionId, std::vector<PendingWrite>> by_connection;
   for (auto write = batch.writes.rbegin(); write != batch.writes.rend(); ++write)
     by_connection[write->ticket.connection].push_back(std::move(*write));
@@ -329,7 +343,7 @@ void Writes::FinishAll(const Context& context, WriteBatch batch, const Result& r
     context.Finish(batch.writes.front().ticket,
                    {.outcome = {}, .failure = Failure::kPartlyApplied});
   } else {
-    for (const PendingWrite& write : batch.writes) context.Finish(write.ticket, result);
+    for (const PendingWrite& write : batch.writes) context.Finish(write.ticket, result, write.txns);
   }
   SendNextQueued(context, batch.options, std::move(batch.queued));
 }

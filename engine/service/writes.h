@@ -30,6 +30,7 @@ struct WriteOptions {
 struct PendingWrite {
   Ticket ticket;
   OwnedTxn txn;
+  std::size_t txns = 1;  // more in a run
   TxnSummary summary;
   std::size_t bytes = 0;           // encoded
   std::size_t expected_bytes = 0;  // of the values that it returns
@@ -72,6 +73,7 @@ class Writes {
     WriteOptions options;
     std::vector<PendingWrite> writes = {};
     std::vector<PendingWrite> queued = {};  // of a split batch: sent one at a time, from the back
+    std::size_t txns = 0;
     std::size_t bytes = 0;
     std::size_t operations = 0;
     std::size_t values_returned = 0;
@@ -87,6 +89,8 @@ class Writes {
     std::unique_ptr<LegacyWrite> legacy = {};
 
     void Append(PendingWrite&& write);
+    // Makes each transaction a write of its own, under the ticket of its run.
+    void DissolveRuns();
   };
 
   void Send(const Context& context, WriteBatch batch);
@@ -94,8 +98,6 @@ class Writes {
   void SendLegacy(const Context& context, WriteBatch batch);
   void Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step);
   void OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome);
-  static std::vector<std::optional<TxnResult>> ResultsIn(const WriteBatch& batch,
-                                                         std::string_view reply);
   void OnDone(const Context& context, WriteBatch batch, const Outcome& outcome);
   void Split(const Context& context, WriteBatch batch);
   void FinishAll(const Context& context, WriteBatch batch, const Result& result);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "net/api/errors.h"
 #include "net/resp/sentinel.h"
@@ -16,6 +17,7 @@ constexpr RespLimits kStrangerLimits{10, 16 << 10};
 constexpr std::size_t kMaxToldToStranger = 4 << 10;
 constexpr std::size_t kBytesBesideTxn = 64 << 10;  // the command's name and options
 constexpr std::size_t kKeptWords = 1024;
+constexpr std::size_t kMaxRunCommandBytes = 8 << 10;  // a larger one would gain little
 
 // The only limit that `command` can still exceed if its arguments are within all of them.
 std::optional<SizeLimit> LimitOnStoredValues(const NodeContext& node, const CommandInfo* command) {
@@ -23,6 +25,22 @@ std::optional<SizeLimit> LimitOnStoredValues(const NodeContext& node, const Comm
   if (command == FindCommand("append")) return SizeLimit::kValue;
   if (command == FindCommand("mget")) return SizeLimit::kBytesReturned;
   return std::nullopt;
+}
+
+bool HasName(const CommandInfo& info, std::string_view word) {
+  const char* name = info.name;
+  for (const char c : word) {
+    if (*name == '\0' || *name++ != absl::ascii_tolower(static_cast<unsigned char>(c)))
+      return false;
+  }
+  return *name == '\0';
+}
+
+// One without state, which therefore suits other arguments too; nullptr for any other.
+using PlainFormatter = void (*)(OpResults, const service::Result&, ValueWriter&);
+PlainFormatter AsPlain(const OpsFormatter& format) {
+  const auto* const plain = format.target<PlainFormatter>();
+  return plain == nullptr ? nullptr : *plain;
 }
 
 }  // namespace
@@ -112,7 +130,7 @@ void Session::Abandon(std::string_view not_applied) {
                    ": outcome unknown: the write may have been applied, or may still be applied");
   for (const Pending& pending : std::exchange(pending_, {})) {
     const bool is_read = pending.command != nullptr && pending.command->access == Access::kRead;
-    if (!pending.awaits_catalogue)
+    for (std::size_t i = 0; i < pending.commands && !pending.awaits_catalogue; ++i)
       RespWriter(out_, pending.version).Error(is_read ? not_applied : in_doubt);
     out_.append(pending.after);
   }
@@ -205,11 +223,18 @@ RespLimits Session::Limits() const {
 std::size_t Session::RunCommands(std::string_view bytes) {
   std::size_t at = 0;
   bool is_incomplete = false;
+  std::size_t last_words = 0;  // of the previous command, if it has submitted a request
+  TxnDraft draft{};
   while (at < bytes.size() && !is_ending_ && !is_full()) {
     const absl::StatusOr<RespReader::Step> step = reader_.Read(bytes.substr(at), Limits(), words_);
     if (!step.ok()) {
       CutShort("ERR " + std::string(step.status().message()));
       break;
+    }
+    if (step->found == RespReader::Found::kRequest && words_.size() == last_words &&
+        step->used <= kMaxRunCommandBytes && ExtendLastRequest(draft)) {
+      at += step->used;
+      continue;
     }
     if (IsStranger() &&
         (stranger_asked_ > kStrangerLimits.bytes || stranger_told_ > kMaxToldToStranger)) {
@@ -218,7 +243,9 @@ std::size_t Session::RunCommands(std::string_view bytes) {
     }
     is_incomplete = step->used == 0;
     const std::size_t told_before = out_.size();
+    const std::size_t requests = pending_.size();
     if (is_incomplete || !Run(step->found)) break;
+    last_words = pending_.size() > requests ? words_.size() : 0;
     stranger_asked_ = IsStranger() ? stranger_asked_ + step->used : 0;
     stranger_told_ = IsStranger() ? stranger_told_ + out_.size() - told_before : 0;
     at += step->used;
@@ -227,6 +254,30 @@ std::size_t Session::RunCommands(std::string_view bytes) {
   has_whole_request_ = at < bytes.size() && !is_incomplete;
   if (is_ending_) backlog_ = {};
   return is_ending_ ? bytes.size() : at;
+}
+
+// The previous command has passed every check, which depends only on its name and its number of words, and has changed nothing.
+bool Session::ExtendLastRequest(TxnDraft& draft) {
+  Pending& last = pending_.back();
+  const CommandInfo& info = *last.command;
+  const PlainFormatter format = AsPlain(last.format_ops);
+  if (format == nullptr || info.translate == nullptr || info.run != nullptr ||
+      !HasName(info, words_[0]))
+    return false;
+  if (draft.txn.held_bytes() == 0) {
+    draft.clock = node().view.clock();
+    std::size_t bytes = 0;
+    for (const std::string_view word : words_) bytes += word.size();
+    draft.txn.Reserve(2 * bytes);
+  }
+  draft.txn.Clear();
+  if (AsPlain(info.translate(words_, draft)) != format || draft.operations() != 1 ||
+      !node().service.Extend(id_, draft.txn->then.front()))
+    return false;
+  ++last.commands;
+  ++commands_;
+  sessions_.stats.CountCall(&info, {}, last_at_);
+  return true;
 }
 
 bool Session::Run(RespReader::Found found) {
@@ -344,7 +395,7 @@ void Session::SubmitStep(service::Request&& request, Formatter next) {
   pending_.back().is_step = true;
 }
 
-void Session::Format(const Pending& pending, const service::Result& result) {
+void Session::Format(const Pending& pending, const service::Result& result, std::size_t position) {
   if (pending.audit) {
     pending.audit->Finish(result);
   } else if (pending.procedure && pending.procedure->has_flushed()) {
@@ -353,13 +404,15 @@ void Session::Format(const Pending& pending, const service::Result& result) {
   }
   RespWriter out(out_, pending.version);
   if (pending.format) return pending.format(result, out);
-  if (const auto error = ResultError(node(), result))
+  const bool is_good_run = result.txns > 1 && std::holds_alternative<TxnResult>(result.body);
+  if (const auto error = is_good_run ? std::nullopt : ResultError(node(), result))
     return out.Error(
         NamingLimit(node(), *error, LimitOnStoredValues(node(), pending.command)).message());
   const auto& txn = std::get<TxnResult>(result.body);
   if (pending.procedure == nullptr) {
-    pending.format_ops(txn.results, result, out);
-    sessions_.stats.CountLookups(pending.command, txn.results);
+    const OpResults ops = is_good_run ? OpResults(txn.results).subspan(position, 1) : txn.results;
+    pending.format_ops(ops, result, out);
+    sessions_.stats.CountLookups(pending.command, ops);
   } else if (txn.status == ReplyStatus::kOk) {
     out_.append(pending.procedure->reply());
   } else {
@@ -372,20 +425,24 @@ bool Session::FormatResults() {
   while (has_reply_space() && !pending_.empty() && connection_.has_result()) {
     const std::optional<service::Result> taken = node().service.TakeResult(id_);
     const service::Result& result = taken.value();
-    const Pending& pending = pending_.front();
-    const std::size_t start = out_.size();
-    Format(pending, result);
-    if (pending.is_step && pending_.size() > 1) {
-      pending_.back().command = pending.command;
-      pending_.back().since = pending.since;
-    } else {
-      sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
-                                      node().now.mono - pending.since);
+    Pending& pending = pending_.front();
+    has_formatted = true;
+    for (std::size_t i = 0; i < result.txns; ++i) {
+      const std::size_t start = out_.size();
+      Format(pending, result, i);
+      if (pending.is_step && pending_.size() > 1) {
+        pending_.back().command = pending.command;
+        pending_.back().since = pending.since;
+      } else {
+        sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
+                                        node().now.mono - pending.since);
+      }
     }
+    pending.commands -= result.txns;
+    if (pending.commands > 0) continue;
     out_.append(pending.after);
     if (pending_.size() > 1) early_bytes_ -= pending.after.size();
     pending_.pop_front();
-    has_formatted = true;
   }
   return has_formatted;
 }

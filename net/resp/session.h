@@ -4,6 +4,7 @@
 //   output has space. A reply that needs no request waits behind those that do. While a password is being verified,
 //   peers are asked for a value, or the catalogue is brought up to date, no command runs: the one that needs it stays in
 //   the input, and runs again with the result. A watch streams its messages while there is space, until the next command.
+//   Commands that repeat the one before with other arguments join its request, as a run (engine/api/service.h).
 // Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
 //   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
 // Errors: an oversized request is skipped and gets an error. Bytes that are no request get an error, and end the session.
@@ -215,6 +216,7 @@ class Session final : public Call {
     bool awaits_catalogue = false;
     std::size_t step_bytes = 0;
     std::shared_ptr<api::AuditEntry> audit = {};
+    std::size_t commands = 1;  // that have no reply yet
   };
 
   bool is_full() const;
@@ -232,12 +234,15 @@ class Session final : public Call {
   void CloseBackup();
   RespLimits Limits() const;
   bool FormatResults();
-  void Format(const Pending& pending, const service::Result& result);
+  // Of the result's transaction at this position.
+  void Format(const Pending& pending, const service::Result& result, std::size_t position);
   bool FormatWatchMessages();
   void DropWatch();
   bool RunWaiting();
   bool RunRest();
   std::size_t RunCommands(std::string_view bytes);
+  // Adds the command in `words_` to the last request. `draft` is scratch space.
+  bool ExtendLastRequest(TxnDraft& draft);
   bool Run(RespReader::Found found);  // false: it has to wait
   void Dispatch(RespReader::Found found, const CommandInfo* info);
   void CutShort(std::string_view why);

@@ -335,7 +335,8 @@ void Adapter::TakeResults(Link& link, Now now) {
   std::vector<service::Result> of_data;
   // The service has not buffered a range that was read in pages, so it is taken alone.
   const std::size_t max_results = link.translation->page_connection() ? 1 : SIZE_MAX;
-  while (link.may_have_result && ReadsAt(link) <= shared_.now() && results.size() < max_results) {
+  while (link.translation->is_within_run() ||
+         (link.may_have_result && ReadsAt(link) <= shared_.now() && results.size() < max_results)) {
     const bool is_refused =
         !link.pending.empty() && link.pending.front().kind == Pending::Kind::kRefusedHere;
     std::optional<service::Result> result =

@@ -31,6 +31,16 @@ std::string Describe(const service::Request& request, std::string (*show)(const 
       execute->shows_versions ? " shows_versions" : "", execute->uses_watches ? " watched" : "");
 }
 
+// Of a request that is nothing else.
+const TxnOp* LoneOperationOf(const service::Request& request) {
+  const auto* const execute = std::get_if<service::Execute>(&request);
+  if (execute == nullptr || !IsPlain(*execute) || execute->uses_watches || execute->scope)
+    return nullptr;
+  const Txn& txn = *execute->txn;
+  const bool is_lone = txn.compares.empty() && txn.otherwise.empty() && txn.then.size() == 1;
+  return is_lone ? txn.then.data() : nullptr;
+}
+
 class TranslatedConnection final : public Translation {
  public:
   TranslatedConnection(const ProtocolNode& node, service::ServiceApi& service,
@@ -45,11 +55,12 @@ class TranslatedConnection final : public Translation {
   void Submit(service::Request request) override {
     Route& route = routes_.emplace_back();
     if ((uses_redis_ || uses_etcd_) && client_.is_in_step()) Translate(request, route);
-    service_.Submit(id_, std::move(request));
+    const TxnOp* const op = LoneOperationOf(request);
+    if (op == nullptr || !service_.Extend(id_, *op)) service_.Submit(id_, std::move(request));
   }
 
   std::optional<service::Result> TakeResult() override {
-    std::optional<service::Result> result = service_.TakeResult(pages_.value_or(id_));
+    std::optional<service::Result> result = TakeOneResult();
     if (!result) return result;
     REQUIRE(!routes_.empty());
     const Route& route = routes_.front();
@@ -64,6 +75,7 @@ class TranslatedConnection final : public Translation {
     return result;
   }
 
+  bool is_within_run() const override { return of_run_.has_value(); }
   std::optional<service::ConnectionId> page_connection() const override { return pages_; }
 
  private:
@@ -71,6 +83,21 @@ class TranslatedConnection final : public Translation {
     bool is_redis = false;
     std::unique_ptr<EtcdCall> etcd;
   };
+
+  // The checkers know no runs, so they hold each transaction to the rules of a request.
+  std::optional<service::Result> TakeOneResult() {
+    if (!of_run_) of_run_ = service_.TakeResult(pages_.value_or(id_));
+    if (!of_run_ || of_run_->txns == 1) return std::exchange(of_run_, std::nullopt);
+    service::Result first = *of_run_;
+    first.txns = 1;
+    --of_run_->txns;
+    if (auto* const rest = std::get_if<TxnResult>(&of_run_->body)) {
+      REQUIRE(rest->results.size() == of_run_->txns + 1);
+      rest->results.erase(rest->results.begin());
+      std::get<TxnResult>(first.body).results.resize(1);
+    }
+    return first;
+  }
 
   void Translate(service::Request& request, Route& route) {
     const service::ConnectionView& connection = service_.connection(id_);
@@ -129,6 +156,7 @@ class TranslatedConnection final : public Translation {
   std::unique_ptr<RedisConnection> redis_;
   std::list<Route> routes_;  // of the requests whose result was not taken
   std::optional<service::ConnectionId> pages_;
+  std::optional<service::Result> of_run_;  // what is left of it
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 //   what the result does. So whatever the other checkers establish about a result holds for the reply, although a reply has
 //   no serial point. Other requests go to the service directly, in the same order.
 //   A range that the etcd API reads in pages has no single result. The checkers get the one that the client decodes.
+//   As in a RESP session, a request joins the one before as a run if the service lets it.
 // Violations: CONN-14.
 #pragma once
 #include <cstdint>
@@ -26,6 +27,8 @@ class Translation {
   // As those of the service, under the connection's current scope.
   virtual void Submit(service::Request request) = 0;
   virtual std::optional<service::Result> TakeResult() = 0;
+  // The last result has answered further transactions of a run. A client takes these with it.
+  virtual bool is_within_run() const = 0;
   // While the next result awaits further pages: the connection on which these are read.
   virtual std::optional<service::ConnectionId> page_connection() const = 0;
 };

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Clients that send a large pipeline before they read: it completes within client_memory_mb, or the client is closed and logged.
+Commands that a session joins into one request still get their own replies.
 
 usage: pipeline_test.py QUORATE_NODE
 """
@@ -140,6 +141,51 @@ class PlainTest(Pipelines, unittest.TestCase):
             other = self.connect()
             wait_until(lambda: b'name=leaves' not in other('CLIENT', 'LIST'), 'it is gone')
         self.assertEqual(self.evicted(), [])
+
+    def in_each_mode(self, name):
+        for mode in ('strong', 'eventual'):
+            client = self.connect()
+            client.retry('NS.CREATE', name + mode, mode)
+            client.retry('NS.USE', name + mode)
+            client.retry('DEL', 'ready')
+            yield client, name + mode
+
+    def test_like_commands_get_the_replies_of_separate_ones(self):
+        for client, _ in self.in_each_mode('alike'):
+            keys = [f'k{number % 7}' for number in range(70)]
+            commands = [('SET', key, str(number)) for number, key in enumerate(keys)] + [('get', key) for key in keys]
+            commands += [('SET', 'k0', 'v', 'EX', 100), ('SET', 'k1', 'v', 'EX', 0), ('SET', 'k2', 'v', 'NX', 'GET'),
+                         ('SET', 'k3', 'v', 'PX', 100_000), ('SET', 'k4', 'v', 'XX'), ('SET', 'k8', 'v', 'XX'), ('SET', 'k4', 'w', 'GET'),
+                         ('GET', 'k0'), ('GET', 'k' * 7000), ('GET', 'k1'), ('STRLEN', 'k5'), ('STRLEN', 'k8')]
+            commands += [('DEL', key) for key in keys[:14]] + [('EXISTS', key) for key in keys[:7]]
+            separately = [client(*words) for words in commands]
+            self.assertEqual([str(reply) for reply in client.pipeline(commands)], [str(reply) for reply in separately])
+
+    def test_a_put_over_the_quota_does_not_refuse_its_neighbours(self):
+        for client, name in self.in_each_mode('quota'):
+            client.retry('NS.QUOTA', name, 0, 1000)
+            wait_until(lambda client=client: client('SET', 'probe', 'v' * 2000) != 'OK' or not client('DEL', 'probe'), 'the quota holds')
+            replies = client.pipeline([('SET', f'k{number}', 'v' * (2000 if number == 5 else 1)) for number in range(10)])
+            self.assertEqual([number for number, reply in enumerate(replies) if reply != 'OK'], [5])
+
+    def test_gets_whose_values_need_several_queries_keep_their_order(self):
+        for client, _ in self.in_each_mode('large'):
+            values = [b'%d' % number + VALUE * 9 for number in range(12)]
+            for number, value in enumerate(values):
+                client.retry('SET', number, value)
+            self.completes([('GET', number % 12) for number in range(60)], values * 5, client)
+
+    def test_statistics_count_each_command(self):
+        client = self.connect()
+
+        def counts():
+            info = dict(line.split(':', 1) for line in client('INFO', 'everything').decode().splitlines() if ':' in line)
+            return int(info['cmdstat_get'].split(',')[0].split('=')[1]), int(info['keyspace_hits']), int(info['keyspace_misses'])
+
+        client('GET', 'small')
+        before = counts()
+        client.pipeline([('GET', 'small')] * 50 + [('GET', 'absent')] * 20)
+        self.assertEqual([now - then for now, then in zip(counts(), before)], [70, 50, 20])
 
 
 class TlsTest(Pipelines, unittest.TestCase):
