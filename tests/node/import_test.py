@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -434,6 +435,32 @@ class AccessTest(ImportTestCase):
         self.assertEqual(self.namespaces(), ['default'])
         self.run_import(*authority, *identity, source=f'https://{self.etcd.endpoints[1]}')
         self.assertEqual(self.target.etcd.Range(key=b'key').kvs[0].value, b'value')
+
+    def calls_of_etcd(self):
+        """How often each method was called. Requires: etcd uses TLS."""
+        tls = [word for flag in self.etcd.tls_flags('root') for word in flag.split('=', 1)]
+        page = subprocess.check_output(['curl', '--disable', '--silent', '--noproxy', '*', *tls,
+                                        f'https://{self.etcd.endpoints[1]}/metrics'], text=True)
+        return dict(re.findall(r'^grpc_server_started_total\{grpc_method="(\w+)",grpc_service="etcd.* (\d+)$', page, re.MULTILINE))
+
+    def test_a_certificate_user_that_may_only_read(self):
+        self.etcd = self.enterContext(Etcd(ETCD_PORT, [*ETCD_FLAGS, '--bcrypt-cost=4'], size=1, users=True, tls=True))
+        self.start_quorate()
+        lease = self.etcd.etcdctl('lease', 'grant', HOUR).split()[1]
+        self.etcd.etcdctl('put', 'before', 'value', f'--lease={lease}')
+        reader = [word for flag in self.etcd.tls_flags('reader') for word in flag.replace('--', '--from-', 1).split('=', 1)]
+        self.assertIn('permission denied', self.run_import(*reader, code=REFUSED))  # it may not read the key \0
+        self.etcd.etcdctl('role', 'grant-permission', 'reader', '--prefix', 'read', '')
+        before = self.calls_of_etcd()
+        process = self.follow(*reader)
+        self.etcd.etcdctl('put', 'after', 'value')
+        process.send_signal(signal.SIGUSR1)
+        self.finish(process)
+        self.assertEqual(list(rows_of(self.target)), [b'after', b'before'])
+        self.assertEqual(leases_of(self.target), {int(lease, 16): (HOUR, [b'before'])})
+        # etcd 3.4 allows Status to any user, and 3.5.30 only to root. The Put is this test's.
+        called = {method for method, count in self.calls_of_etcd().items() if count != before.get(method)}
+        self.assertEqual(called, {'Put', 'Range', 'Watch', 'LeaseLeases', 'LeaseTimeToLive'})
 
     def test_login(self):
         self.etcd = self.enterContext(Etcd(ETCD_PORT, [*ETCD_FLAGS, '--bcrypt-cost=4'], size=1, users=True))

@@ -48,6 +48,14 @@ pb::RangeRequest CountOfAllKeys(std::int64_t revision) {
   return request;
 }
 
+// The cheapest read.
+pb::RangeRequest CountOfOneKey() {
+  pb::RangeRequest request;
+  request.set_key(kLowestKey);
+  request.set_count_only(true);
+  return request;
+}
+
 void ThrowIfInterrupted() {
   if (WasInterrupted()) throw Failure(kInterrupted, "interrupted");
 }
@@ -71,14 +79,17 @@ absl::Status EtcdSource::Reconnect() {
   client_.reset();
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
-  pb::StatusResponse unused;
-  absl::Status status =
-      as_.user.empty()
-          ? AwaitCheap(client_->Start("/etcdserverpb.Maintenance/Status", pb::StatusRequest()),
-                       unused)
-          : LogIn();
+  absl::Status status = as_.user.empty() ? Probe() : LogIn();
   if (!status.ok()) client_.reset();
   return status;
+}
+
+// Not with Status, which some versions of etcd allow only to root. The read is serializable, so that it needs no leader.
+absl::Status EtcdSource::Probe() {
+  pb::RangeRequest request = CountOfOneKey();
+  request.set_serializable(true);
+  pb::RangeResponse unused;
+  return AwaitCheap(client_->Start("/etcdserverpb.KV/Range", request), unused);
 }
 
 // A watch that is open stays open: etcd checks the token only when it creates one.
@@ -159,9 +170,7 @@ std::optional<std::int64_t> EtcdSource::CountKeys(std::int64_t revision) {
 }
 
 std::int64_t EtcdSource::ReadRevision() {
-  pb::RangeRequest request;
-  request.set_key(kLowestKey);
-  request.set_count_only(true);
+  const pb::RangeRequest request = CountOfOneKey();
   pb::RangeResponse response;
   CheckSource(WithRetries(
       [&] { return AwaitCheap(client_->Start("/etcdserverpb.KV/Range", request), response); }));

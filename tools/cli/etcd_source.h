@@ -61,6 +61,7 @@ class EtcdSource {
   static constexpr int kResponseTimeoutMs = 20'000;
 
   absl::Status Reconnect();
+  absl::Status Probe();
   absl::Status LogIn();
   absl::Status OpenWatch();
   absl::Status AwaitNext(GrpcClient::CallId call, GrpcClient::Message& response,
