@@ -70,7 +70,7 @@ unsigned HttpStatusOf(Code code) {
                                                      {Code::kPermissionDenied, 403},
                                                      {Code::kNotFound, 404},
                                                      {Code::kAlreadyExists, 409},
-                                                     {Code::kFailedPrecondition, 412},
+                                                     {Code::kFailedPrecondition, 400},
                                                      {Code::kResourceExhausted, 429},
                                                      {Code::kUnimplemented, 501},
                                                      {Code::kUnavailable, 503},
@@ -237,9 +237,10 @@ void GatewayCall::SendStatus(const Status& status) {
   const int code = static_cast<int>(status.code);
   // After a failure the object of the parts stays open, so that no client takes it for complete.
   if (status.ok()) parts_.End(out_);
+  // Errors have the fields of etcd 3.6, `code` and `message`, and also those of 3.5, which older clients need.
   if (!status.ok() && is_chunked_) {
-    absl::StrAppend(&out_, R"({"error":{"grpc_code":)", code, R"(,"http_code":)", http_status,
-                    R"(,"message":)", text, "}}\n");
+    absl::StrAppend(&out_, R"({"error":{"code":)", code, R"(,"grpc_code":)", code,
+                    R"(,"http_code":)", http_status, R"(,"message":)", text, "}}\n");
   } else if (!status.ok()) {
     out_ = absl::StrCat(R"({"error":)", text, R"(,"message":)", text, R"(,"code":)", code, "}");
   }

@@ -245,6 +245,17 @@ class GatewayTest(unittest.TestCase):
         _, reply = post(endpoint, 'cluster/member/list', {}, {'Host': 'other.test:1'})
         self.assertEqual(reply['members'][0]['clientURLs'], [f'http://{endpoint}'])
 
+    def test_errors_have_the_http_status_of_etcd(self):
+        key = encoded('refused')
+        lease = self.api.etcd_leases.LeaseGrant(TTL=3600).ID
+        for path, body, code, status in (('kv/put', {}, 3, 400), ('kv/put', {'key': key, 'lease': lease + 1}, 5, 404),
+                                         ('lease/grant', {'ID': lease, 'TTL': 60}, 9, 400), ('auth/authenticate', {'name': 'a'}, 9, 400),
+                                         ('kv/range', {'key': key, 'revision': 1 << 40}, 11, 400)):
+            for version in ('1.1', '2'):
+                with self.subTest(path, code=code, version=version):
+                    seen, text = curl(self.cluster, version, f'/v3/{path}', body=body)
+                    self.assertEqual((seen, json.loads(text)['code']), (status, code))
+
     def test_unimplemented_methods_name_a_replacement(self):
         for method, path, replacement in (('etcdserverpb.Cluster/MemberAdd', 'cluster/member/add', '`quorate members`'),
                                           ('etcdserverpb.Cluster/MemberRemove', 'cluster/member/remove', '`quorate members`'),
@@ -343,7 +354,7 @@ class MaintenanceTest(unittest.TestCase):
         for node, transferee, text in ((target, 9, 'bad leader transferee'), (target, (1 << 32) + 1, 'bad leader transferee'),
                                        (target % 3 + 1, target, 'not leader')):
             status, reply = post(self.cluster.endpoints[node], 'maintenance/transfer-leadership', {'targetID': transferee})
-            self.assertEqual((status, reply['message']), (412, f'etcdserver: {text}'))
+            self.assertEqual((status, reply['message']), (400, f'etcdserver: {text}'))
 
 
 class OutageTest(unittest.TestCase):

@@ -93,15 +93,17 @@ def method_of(request):
 
 
 class Endpoint:
-    def __init__(self, address):
+    def __init__(self, address, is_etcd):
         self.address = address
+        # Debian 12's etcd answers FAILED_PRECONDITION with 412, and current releases with 400.
+        self.current_statuses = {412: 400} if is_etcd else {}
         self.channel = grpc.insecure_channel(address, options=[('grpc.enable_http_proxy', 0), ('grpc.max_receive_message_length', -1)])
 
     def call(self, request, gateway=False, timeout=TIMEOUT):
         """The reply or the error, in the form of the gateway's JSON."""
         if gateway:
             status, reply = post(self.address, METHODS[type(request)][1], as_json(request))
-            return comparable(reply if status == 200 else {**reply, 'status': status})
+            return comparable(reply if status == 200 else {**reply, 'status': self.current_statuses.get(status, status)})
         how = method_of(request)
         try:
             if isinstance(request, pb.LeaseKeepAliveRequest):
@@ -199,8 +201,8 @@ class DiffTest(unittest.TestCase):
         reference = self.enterContext(Etcd(17200, size=1, flags=['--unsafe-no-fsync']))
         cluster = self.enterContext(cluster_of(SERVER, 17300, STEADY_LEADER, size=1 if SERVER == 'etcd' else 3))
         self.clusters = (reference, cluster)
-        self.reference = Endpoint(reference.endpoints[1])
-        self.nodes = [Endpoint(address) for address in cluster.endpoints.values()]
+        self.reference = Endpoint(reference.endpoints[1], is_etcd=True)
+        self.nodes = [Endpoint(address, is_etcd=SERVER == 'etcd') for address in cluster.endpoints.values()]
         for endpoint in (self.reference, *self.nodes):
             self.addCleanup(endpoint.channel.close)
         # All events, according to etcd. They tell how far another watch has to get before it is compared.

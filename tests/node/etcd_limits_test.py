@@ -150,7 +150,8 @@ class LongReadsTest(unittest.TestCase):
         self.fill(b'n')
         self.api.etcd.Compact(revision=self.api.etcd.Put(key=b'last').header.revision)
         wait_until(lambda: size() < before + 100_000, 'the old values are removed')
-        self.assertIn('"grpc_code":11,"http_code":400,"message":"etcdserver: mvcc: required revision has been compacted"', self.rest())
+        self.assertIn('"code":11,"grpc_code":11,"http_code":400,"message":"etcdserver: mvcc: required revision has been compacted"',
+                      self.rest())
 
     def test_it_does_not_continue_in_a_new_namespace_of_that_name(self):
         with self.cluster.administrator(1) as client:
