@@ -32,7 +32,7 @@ void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
     return rpc.Reply(response);
   }
   const std::optional<GroupId> group =
-      rpc.Require(Access::kRead) ? FindBoundGroup(rpc) : std::nullopt;
+      rpc.Require(Access::kOpen) ? FindBoundGroup(rpc) : std::nullopt;
   if (!group) return;
   const std::optional<GroupDetails> raft = rpc.node().view.DetailsOf(*group);
   if (!raft) return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
@@ -53,9 +53,11 @@ std::vector<pb::AlarmType> AlarmsOfNode(const NodeContext& node, GroupId group) 
 }
 
 void ServeAlarm(Rpc& rpc, const pb::AlarmRequest& request) {
-  if (request.action() != pb::AlarmRequest::GET)
+  if (request.action() != pb::AlarmRequest::GET) {
+    if (!rpc.Require(Access::kRead)) return;
     return rpc.Fail(Code::kUnimplemented,
                     GenericError("alarms can only be listed; they clear by themselves"));
+  }
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
   pb::AlarmResponse response;
@@ -67,6 +69,16 @@ void ServeAlarm(Rpc& rpc, const pb::AlarmRequest& request) {
     alarm.set_alarm(type);
   }
   rpc.Reply(response);
+}
+
+// `etcdctl endpoint health` takes a denied read as proof of a quorum, because etcd confirms the quorum before it checks the grant.
+void DenyRange(Rpc& rpc, const pb::RangeRequest& request) {
+  if (request.serializable()) return rpc.Finish(PermissionDenied());
+  const history::Step step = history::Read{.keys = {"health"}, .count_only = true};
+  Ask(rpc, {&step, 1}, false, [&rpc](history::Result& result, const service::Result& /*whole*/) {
+    rpc.Finish(result.status == history::Status::kOk ? PermissionDenied()
+                                                     : StatusOf(rpc, result.status));
+  });
 }
 
 // RabbitMQ's client asks for the leader before it logs in.
@@ -134,9 +146,13 @@ void ServeAuthenticate(Rpc& rpc, const pb::AuthenticateRequest& request) {
 
 std::vector<Method> EtcdClusterMethods() {
   return {MethodOf<etcd::ServeMemberList>("etcdserverpb.Cluster.MemberList", Access::kStranger),
-          MethodOf<etcd::ServeAlarm>("etcdserverpb.Maintenance.Alarm", Access::kRead),
+          MethodOf<etcd::ServeAlarm>("etcdserverpb.Maintenance.Alarm", Access::kOpen),
           MethodOf<etcd::ServeStatus>("etcdserverpb.Maintenance.Status", Access::kStranger),
           MethodOf<etcd::ServeAuthenticate>("etcdserverpb.Auth.Authenticate", Access::kStranger)};
+}
+
+Method EtcdRangeWithoutGrant() {
+  return MethodOf<etcd::DenyRange>("etcdserverpb.KV.Range", Access::kOpen);
 }
 
 }  // namespace quorate::rpc

@@ -11,6 +11,18 @@ namespace {
 
 using MethodTable = std::map<std::string, Method, std::less<>>;
 
+// Sets the fields that come from the descriptor, and returns the method's path.
+std::string CompleteFromDescriptor(Method& method) {
+  const auto* const described =
+      google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(method.name);
+  REQUIRE(described != nullptr && described->input_type() == method.request->GetDescriptor());
+  method.is_etcd = described->file()->name().rfind("etcd/", 0) == 0;
+  method.streams_requests = described->client_streaming();
+  method.streams_responses = described->server_streaming();
+  method.namespace_field = described->input_type()->FindFieldByName("namespace");
+  return "/" + described->service()->full_name() + "/" + described->name();
+}
+
 MethodTable BuildMethodTable() {
 #if GOOGLE_PROTOBUF_VERSION < 4022000
   // The library would print a line for each invalid string that a client sends.
@@ -21,16 +33,12 @@ MethodTable BuildMethodTable() {
                           EtcdLeaseMethods, EtcdClusterMethods, EtcdMaintenanceMethods,
                           EtcdLockMethods, EtcdElectionMethods, StandardMethods}) {
     for (Method& method : list()) {
-      const auto* const described =
-          google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(method.name);
-      REQUIRE(described != nullptr && described->input_type() == method.request->GetDescriptor());
-      method.is_etcd = described->file()->name().rfind("etcd/", 0) == 0;
-      method.streams_requests = described->client_streaming();
-      method.streams_responses = described->server_streaming();
-      method.namespace_field = described->input_type()->FindFieldByName("namespace");
-      table["/" + described->service()->full_name() + "/" + described->name()] = std::move(method);
+      const std::string path = CompleteFromDescriptor(method);
+      table[path] = std::move(method);
     }
   }
+  const auto denied_range = std::make_shared<Method>(EtcdRangeWithoutGrant());
+  table.at(CompleteFromDescriptor(*denied_range)).without_grant = denied_range;
   table["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
       table.at("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo");
   return table;

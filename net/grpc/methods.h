@@ -6,6 +6,7 @@
 #include <google/protobuf/message.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,8 @@ struct Method {
   const Message* request = nullptr;
   void (*handle)(Rpc&, const Message&) = nullptr;
   bool reuses_requests = false;  // see `Scheduler::NewRequest`. Its request must not nest messages.
+  // If set, it serves the users who lack `access`. Otherwise they are refused at once.
+  std::shared_ptr<const Method> without_grant = nullptr;
   // From its descriptor:
   bool is_etcd = false;
   bool streams_requests = false;
@@ -52,6 +55,7 @@ std::vector<Method> EtcdMaintenanceMethods();
 std::vector<Method> EtcdLockMethods();
 std::vector<Method> EtcdElectionMethods();
 std::vector<Method> StandardMethods();
+Method EtcdRangeWithoutGrant();
 
 // `path` is "/package.Service/Method". nullptr: there is none.
 const Method* FindMethod(std::string_view path);

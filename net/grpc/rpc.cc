@@ -130,6 +130,8 @@ void Rpc::OnLoggedIn(const Login& login) {
                       ? etcd::InvalidToken()
                       : ToStatus({ErrorCode::kNoAuth, "invalid user name, password or token"}));
   }
+  if (method_->without_grant != nullptr && !Has(method_->access))
+    method_ = method_->without_grant.get();
   may_receive_ = Require(method_->namespace_field != nullptr ? Access::kOpen : method_->access);
 }
 

@@ -24,7 +24,7 @@ import admin_api
 import history_example as example
 import raw_http2 as h2
 from common import wait_until
-from etcd_cluster import NAMESPACE, READER_PASSWORD, ROOT_PASSWORD, Quorate, encoded, post
+from etcd_cluster import NAMESPACE, OUTSIDER_PASSWORD, READER_PASSWORD, ROOT_PASSWORD, Quorate, encoded, post
 from grpc_client import Api, GrpcCluster, Stub, failure, message_type
 from grpc_main import main
 from raw_http2 import call, field, message
@@ -33,8 +33,9 @@ QUORATE, NODE = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
 FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'backup-format-3.bin'
 PORT = 17600
 RANGE, PUT, DELETE, TXN = (f'/etcdserverpb.KV/{name}' for name in ('Range', 'Put', 'DeleteRange', 'Txn'))
-DEADLINE_EXCEEDED, UNIMPLEMENTED, UNAVAILABLE = 4, 12, 14
-PAGES = {'/health': '{"health":"true"}', '/version': '{"etcdserver":"3.5.24","etcdcluster":"3.5.0"}', '/livez': 'ok\n', '/readyz': 'ok\n'}
+DEADLINE_EXCEEDED, PERMISSION_DENIED, UNIMPLEMENTED, UNAVAILABLE = 4, 7, 12, 14
+PAGES = {'/health': '{"health":"true"}', '/version': '{"etcdserver":"3.6.11","etcdcluster":"3.6.0","storage":"3.6.0"}',
+         '/livez': 'ok\n', '/readyz': 'ok\n'}
 READYZ_CHECKS = ('data_corruption', 'serializable_read', 'linearizable_read', 'non_learner')
 
 
@@ -355,6 +356,30 @@ class MaintenanceTest(unittest.TestCase):
                                        (target % 3 + 1, target, 'not leader')):
             status, reply = post(self.cluster.endpoints[node], 'maintenance/transfer-leadership', {'targetID': transferee})
             self.assertEqual((status, reply['message']), (400, f'etcdserver: {text}'))
+
+
+class WithoutGrantTest(unittest.TestCase):
+    def test_health_members_and_alarms_need_only_a_login(self):
+        cluster = self.enterContext(Quorate(NODE, PORT, {'request_timeout_ms': 2000}, users=True))
+        outsider = f'--user=outsider:{OUTSIDER_PASSWORD}'
+        cluster.etcdctl(f'--user=root:{ROOT_PASSWORD}', 'put', 'health', 'secret')
+        self.assertEqual(cluster.etcdctl(outsider, 'endpoint', 'health').count('is healthy'), 3)
+        self.assertEqual(cluster.etcdctl(outsider, 'member', 'list'), cluster.etcdctl(f'--user=root:{ROOT_PASSWORD}', 'member', 'list'))
+        self.assertEqual(cluster.etcdctl(outsider, 'alarm', 'list'), '')
+        login = {'authorization': 'Basic ' + encoded(f'outsider:{OUTSIDER_PASSWORD}')}
+        read, denied = field(1, b'health'), ((PERMISSION_DENIED, 'etcdserver: permission denied'), b'')
+        serializable = read + b'\x38\1'
+        for path, body in ((RANGE, read), (RANGE, serializable), (RANGE, b''), ('/etcdserverpb.Maintenance/Alarm', b'\x08\2')):
+            self.assertEqual(raw_call(cluster.endpoints[1], path, body, login), denied)
+        self.assertEqual(post(cluster.endpoints[1], 'kv/range', {'key': encoded('health')}, login)[0], 403)
+
+        # etcdctl takes a denied read for health, so that read must fail in another way now.
+        cluster.nodes.kill(2, 3)
+        self.assertEqual(raw_call(cluster.endpoints[1], RANGE, read, login)[0][0], UNAVAILABLE)
+        self.assertEqual(raw_call(cluster.endpoints[1], RANGE, serializable, login), denied)
+        done = subprocess.run(cluster.etcdctl_command(outsider, '--command-timeout=1s', 'endpoint', 'health', nodes=[1]), text=True,
+                              capture_output=True, check=False)
+        self.assertEqual((done.returncode, 'is unhealthy' in done.stdout + done.stderr), (1, True), done.stderr)
 
 
 class OutageTest(unittest.TestCase):

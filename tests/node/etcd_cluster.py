@@ -14,7 +14,7 @@ from common import wait_until
 from local_cluster import Cluster
 
 NAMESPACE = 'etcd'
-ROOT_PASSWORD, READER_PASSWORD = 'root-password', 'reader-password'
+ROOT_PASSWORD, READER_PASSWORD, OUTSIDER_PASSWORD = 'root-password', 'reader-password', 'outsider-password'
 
 
 def encoded(text):
@@ -30,7 +30,7 @@ def post(endpoint, path, body, headers=None, timeout=30):
 
 
 class EtcdApiCluster(contextlib.ExitStack):
-    """Runs inside a `with`. With `users`, clients log in as root or as reader, which may not write.
+    """Runs inside a `with`. With `users`, clients log in as root, as reader, which may not write, or as outsider, which has no grant.
 
     With `tls`, they also need a certificate; `etcdctl` presents root's.
     """
@@ -129,7 +129,8 @@ class Quorate(EtcdApiCluster):
     def create(self):
         if self.users:
             users = {name: {'password': 'sha256:salt:' + hashlib.sha256(f'salt{password}'.encode()).hexdigest(), 'may': may}
-                     for name, password, may in (('root', ROOT_PASSWORD, {'*': 'admin'}), ('reader', READER_PASSWORD, {NAMESPACE: 'read'}))}
+                     for name, password, may in (('root', ROOT_PASSWORD, {'*': 'admin'}), ('reader', READER_PASSWORD, {NAMESPACE: 'read'}),
+                                                 ('outsider', OUTSIDER_PASSWORD, {}))}
             (self.directory / 'users').write_text(json.dumps(users))
             self.nodes.settings['users_file'] = 'users'
         if self.tls:
@@ -183,7 +184,7 @@ class Etcd(EtcdApiCluster):
         if self.users:
             for command in (f'user add root:{ROOT_PASSWORD}', 'user grant-role root root', f'user add reader:{READER_PASSWORD}',
                             'role add reader', 'role grant-permission reader --from-key read \x01', 'user grant-role reader reader',
-                            'auth enable'):
+                            f'user add outsider:{OUTSIDER_PASSWORD}', 'auth enable'):
                 self.etcdctl(*command.split(' '))
 
     def start(self, node):
