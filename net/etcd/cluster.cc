@@ -113,7 +113,7 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
   response.set_dbsizeinuse(response.dbsize());
   response.set_leader(raft->leader.value());
   response.set_raftindex(raft->commit.value());
-  response.set_raftterm(raft->term.value());
+  response.set_raftterm(response.header().raft_term());
   response.set_raftappliedindex(raft->applied.value());
   response.set_islearner(!Contains(raft->configuration.incoming, node.settings.node));
   if (raft->leader == NodeId()) response.add_errors(NoLeader().message);

@@ -31,6 +31,30 @@ Status ResponseTooLarge() {
   return status;
 }
 
+// It stops at the first dropped namespace, so it costs no more than a search by name.
+bool FollowsDroppedNamespace(const NodeView& view, GroupId group) {
+  for (GroupId earlier(1); earlier < group; earlier = Next(earlier)) {
+    if (view.IsDropped(earlier)) return true;
+  }
+  return false;
+}
+
+// Patroni refuses a node whose term is below one that it has seen with the same cluster ID. Raft's term falls in two cases, and
+// each adds to the reported term:
+// 1. The namespace is dropped and created again. The new one has a higher ID, and follows a dropped one.
+// 2. An older copy is restored. The history then restarts at a revision that rises with the time.
+// Below cluster version 7 nothing is added, because members of earlier releases would then look stale.
+std::uint64_t ReportedTerm(const NodeView& view, GroupId group, Term term) {
+  constexpr std::uint64_t kRevisionsPerTerm = 1000;  // so a restart adds 100 terms for each second
+  constexpr std::uint64_t kTermsPerNamespace = 10'000'000'000'000;  // more than any restart adds
+  std::uint64_t reported = term.value();
+  if (view.cluster_version() < kClusterVersion7) return reported;
+  if (FollowsDroppedNamespace(view, group)) reported += group.value() * kTermsPerNamespace;
+  if (const std::optional<StateSummary> state = view.StateOf(group); state && state->stored_history)
+    reported += static_cast<std::uint64_t>(state->stored_history->base) / kRevisionsPerTerm;
+  return reported;
+}
+
 }  // namespace
 
 Status StatusOfFailure(const Rpc& rpc, const service::Result& result, bool writes) {
@@ -149,7 +173,7 @@ void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out) 
   out.set_revision(revision);
   const std::optional<GroupId> group = GroupOf(rpc);
   if (const auto raft = group ? view.StatusOf(*group) : std::nullopt)
-    out.set_raft_term(raft->term.value());
+    out.set_raft_term(ReportedTerm(view, *group, raft->term));
 }
 
 void FillLocalHeader(const Rpc& rpc, pb::ResponseHeader& out) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Restores that are repeated or interrupted: no revision is used twice, and no part of a backup is served.
+"""Restores that are repeated or interrupted: no revision is used twice, no term falls, and no part of a backup is served.
 
 usage: restore_test.py QUORATE QUORATE_NODE
 """
@@ -15,7 +15,7 @@ import tempfile
 import time
 import unittest
 
-from admin_api import alarms, health, wait_until_ready, wait_until_version
+from admin_api import alarms, health, metrics, wait_until_ready, wait_until_version
 from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster, Stub, failure
 from grpc_main import main
@@ -144,6 +144,87 @@ class RestoreTest(unittest.TestCase):
             cluster.start(NODE, 1)
             revision = self.assert_continues_after(cluster, revision)
         self.assertLess(revision, FIRST_LONG_REVISION)
+
+    def header(self, cluster):
+        """The cluster ID and the term that etcd's clients see."""
+        with cluster.client(1, 'etcd') as client, cluster.api(1) as api:
+            client.retry('SET', 'key', 'value')
+            header, status = api.etcd.Range(key=b'key').header, Stub(api, 'etcdserverpb.Maintenance').Status()
+        self.assertEqual((status.header.cluster_id, status.header.raft_term, status.raftTerm),
+                         (header.cluster_id, header.raft_term, header.raft_term))
+        return header.cluster_id, header.raft_term
+
+    def header_after_elections(self, cluster):
+        """Raft's term is then above that of a new namespace."""
+        for _ in range(2):
+            cluster.stop(1)
+            cluster.start(NODE, 1)
+            header = self.header(cluster)
+        return header
+
+    def drop(self, cluster, name='etcd'):
+        with cluster.client(1) as client:
+            client.retry('NS.DROP', name)
+
+    def test_the_term_never_falls_under_one_cluster_id(self):
+        """Patroni refuses a node whose term is below one that it has seen."""
+        cluster = self.source()
+        cluster.settings.update(heartbeat_ms=10, election_timeout_min_ms=100, election_timeout_max_ms=200)
+        self.quorate('backup', cluster)
+
+        def create_again():
+            self.drop(cluster)
+            cluster.add_namespace('etcd', history=True)
+
+        def restore_the_file():
+            self.drop(cluster)
+            self.quorate('restore', cluster)
+
+        def restore_into_a_new_cluster():
+            cluster.kill()
+            shutil.rmtree(cluster.data(1))
+            cluster.create(NODE)
+            cluster.wait_for_latest_version()
+            self.quorate('restore', cluster)
+
+        def restore_the_directory():
+            cluster.kill()
+            shutil.rmtree(cluster.data(1))
+            shutil.copytree(cluster.directory / 'copy', cluster.data(1))
+            (cluster.data(1) / 'RESTORED').touch()
+            cluster.start(NODE, 1)
+
+        def check(change):
+            cluster_id, term = self.header_after_elections(cluster)
+            change()
+            new_id, new_term = self.header(cluster)
+            self.assertEqual(new_id, cluster_id, change.__name__)
+            self.assertGreater(new_term, term, change.__name__)
+
+        for change in (restore_into_a_new_cluster, restore_the_file, restore_the_file, create_again, create_again):
+            check(change)
+        cluster.stop(1)
+        shutil.copytree(cluster.data(1), cluster.directory / 'copy')
+        cluster.start(NODE, 1)
+        for _ in range(2):
+            check(restore_the_directory)
+
+    def test_the_term_is_that_of_raft_until_no_member_can_run_an_earlier_release(self):
+        cluster = self.cluster(version=6)
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'earlier', 'strong')
+            self.drop(cluster, 'earlier')
+            client.retry('NS.CREATE', 'etcd', 'strong')
+            client.retry('NS.HISTORY', 'etcd', 'ON')
+        cluster_id, term = self.header(cluster)
+        self.assertEqual(term, metrics(cluster, 1)['namespace_term{namespace="etcd"}'])
+        cluster.stop(1)
+        del cluster.settings['max_cluster_version']
+        cluster.start(NODE, 1)
+        cluster.wait_for_latest_version()
+        new_id, new_term = self.header(cluster)
+        self.assertEqual(new_id, cluster_id)
+        self.assertGreater(new_term, metrics(cluster, 1)['namespace_term{namespace="etcd"}'])
 
     def back_up_many_keys(self):
         """The namespace with the lease is restored before the large one."""

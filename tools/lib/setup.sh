@@ -177,6 +177,15 @@ need_newest_etcd() {
   exit 69
 }
 
+# need_newer_patroni — unpacks into $newer_patroni a Patroni that checks Raft terms, as Debian 12's does not.
+need_newer_patroni() {
+  newer_patroni=$root/build-tools/patroni
+  [ -x "$newer_patroni/usr/bin/patroni" ] || unpack_from_suite trixie patroni "$newer_patroni" || {
+    echo 'tools/dev: could not fetch Patroni 4 from Debian 13' >&2
+    exit 69
+  }
+}
+
 # need_kubernetes — puts kube-apiserver, kube-controller-manager, kube-scheduler, kubeadm and kubectl on PATH. Debian has only
 # the last, so they come from conda-forge.
 need_kubernetes() {

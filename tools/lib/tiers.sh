@@ -16,7 +16,7 @@ libraries    lock, rate-limit, cache and session libraries for Redis, the Redis 
 applications the examples for "quorate-sim test": each wrong one fails, one shrinks, each right one passes 20 seeds
 etcd         50 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver through leader kills; a move from etcd; StatefulSet updates (needs micromamba or Kubernetes)
-patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
+patroni      Patroni keeps its state in three nodes and fails PostgreSQL over; a newer one survives a restore
 rabbitmq     three RabbitMQ nodes find each other through Quorate and form a cluster
 slurm        the Slurm recipe runs a sharded exploration on a private Slurm cluster (needs root)
 upgrade      a rolling upgrade from each release, built from git, under load
@@ -269,8 +269,11 @@ part_kubernetes() {
 
 part_patroni() {
   need_packages build test clients patroni
-  step 'build: node' build_targets build node/quorate-node
+  need_newer_patroni
+  step 'build: programs' build_targets build node/quorate-node tools/cli/quorate
   step 'Patroni' tests/node/isolated.sh tests/node/patroni_test.py build/node/quorate-node
+  step 'Patroni 4: a restore' env "PATH=${newer_patroni:?}/usr/bin:$PATH" "PYTHONPATH=$newer_patroni/usr/lib/python3/dist-packages" \
+    tests/node/isolated.sh tests/node/patroni_restore_test.py build/tools/cli/quorate build/node/quorate-node
 }
 
 part_rabbitmq() {
