@@ -1,4 +1,6 @@
 // What Quorate serves of etcd's Cluster, Maintenance and Auth services.
+#include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -81,14 +83,30 @@ void DenyRange(Rpc& rpc, const pb::RangeRequest& request) {
   });
 }
 
+// The size is never 0, because etcdctl 3.6 divides by it.
+pb::StatusResponse StatusWithSize(std::uint64_t bytes) {
+  pb::StatusResponse response;
+  response.set_version(kServerVersion);
+  response.set_storageversion(kStorageVersion);
+  response.mutable_downgradeinfo();
+  response.set_dbsize(static_cast<std::int64_t>(std::max<std::uint64_t>(bytes, 1)));
+  response.set_dbsizeinuse(response.dbsize());
+  return response;
+}
+
+std::int64_t ReportedQuota(const Quota& quota) {
+  constexpr std::uint64_t kUnlimited = std::numeric_limits<std::int64_t>::max();
+  return static_cast<std::int64_t>(quota.bytes == 0 ? kUnlimited
+                                                    : std::min(quota.bytes, kUnlimited));
+}
+
 // RabbitMQ's client asks for the leader before it logs in.
 void ServeStatusWithoutLogin(Rpc& rpc) {
   if (!rpc.metadata().credentials.empty()) return rpc.Finish(InvalidToken());
   const std::optional<GroupId> group = GroupOf(rpc);
   const std::optional<GroupStatus> raft = group ? rpc.node().view.StatusOf(*group) : std::nullopt;
-  pb::StatusResponse response;
+  pb::StatusResponse response = StatusWithSize(0);
   response.mutable_header()->set_member_id(rpc.node().settings.node.value());
-  response.set_version(kServerVersion);
   response.set_leader(raft ? raft->leader.value() : 0);
   if (response.leader() == 0) response.add_errors(NoLeader().message);
   rpc.Reply(response);
@@ -104,13 +122,11 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
   const std::optional<StateSummary> state = node.view.StateOf(*group);
   if (!raft || !state)
     return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
-  pb::StatusResponse response;
-  FillLocalHeader(rpc, *response.mutable_header());
-  response.set_version(kServerVersion);
   const history::State* const history = state->history();
-  const std::uint64_t bytes = state->size.bytes + (history == nullptr ? 0 : history->bytes);
-  response.set_dbsize(static_cast<std::int64_t>(bytes));
-  response.set_dbsizeinuse(response.dbsize());
+  pb::StatusResponse response =
+      StatusWithSize(state->size.bytes + (history == nullptr ? 0 : history->bytes));
+  FillLocalHeader(rpc, *response.mutable_header());
+  response.set_dbsizequota(ReportedQuota(state->quota));
   response.set_leader(raft->leader.value());
   response.set_raftindex(raft->commit.value());
   response.set_raftterm(response.header().raft_term());

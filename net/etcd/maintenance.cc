@@ -56,6 +56,7 @@ class SnapshotStream {
     remaining_bytes_ -= std::min<std::uint64_t>(remaining_bytes_, blob.size());
     response.set_remaining_bytes(remaining_bytes_ + 1);
     response.set_blob(std::move(blob));
+    response.set_version(kStorageVersion);
     rpc_.Reply(response);
     // One page in each event-loop iteration, and none while the client does not read.
     rpc_.WhenWritable([this] { rpc_.After(Duration{1}, [this] { SendPage(); }); });
@@ -72,6 +73,7 @@ class SnapshotStream {
       return Send(*std::move(record), response);
     }
     response.set_blob(encoder_.End());
+    response.set_version(kStorageVersion);
     rpc_.Reply(response);
   }
 
@@ -122,11 +124,13 @@ void HashPages(Rpc& rpc, GroupId group, history::PagedRead& pages, pb::HashKVRes
 // Of this node's replica, as in etcd.
 void ServeHashKv(Rpc& rpc, const pb::HashKVRequest& request) {
   const history::Step step = history::Read{{"", history::kNoUpperBound}, request.revision()};
-  const auto start = [&rpc](history::Result& result, const service::Result& whole) {
+  const auto start = [&rpc, revision = request.revision()](history::Result& result,
+                                                           const service::Result& whole) {
     if (result.status != history::Status::kOk) return rpc.Finish(StatusOf(rpc, result.status));
     auto& hash = rpc.state<KeyHash>();
     history::StepResult& first = result.steps.at(0);
     FillHeader(rpc, first.revision, *hash.response.mutable_header());
+    hash.response.set_hash_revision(revision > 0 ? revision : first.revision);
     const std::optional<StateSummary> state = rpc.node().view.StateOf(whole.group);
     if (state && state->history() != nullptr)
       hash.response.set_compact_revision(state->history()->floor);

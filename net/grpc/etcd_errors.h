@@ -6,10 +6,11 @@
 
 namespace quorate::rpc::etcd {
 
-// Kubernetes uses progress requests only from 3.5.13 on, where they became reliable, and kubeadm refuses an external etcd
-// below 3.5.24. The releases in between changed nothing in the API that Quorate serves.
-inline constexpr const char* kServerVersion = "3.5.24";
-inline constexpr const char* kClusterVersion = "3.5.0";
+// kube-apiserver uses progress requests from 3.5.13 on, kubeadm 1.34 refuses an etcd below 3.5.24, and etcd's Go client 3.7
+// can refuse one below 3.6. The patch number is that of the last release in which a login alone does not allow Status.
+inline constexpr const char* kServerVersion = "3.6.11";
+inline constexpr const char* kClusterVersion = "3.6.0";
+inline constexpr const char* kStorageVersion = kClusterVersion;
 
 inline Status ServerError(Code code, const char* text) {
   return {code, std::string("etcdserver: ") + text};

@@ -125,7 +125,8 @@ void GatewayCall::Route(std::string_view verb, std::string_view target, bool is_
   if (verb == "GET" || verb == "HEAD") {
     if (path == "/version" && !node().settings.etcd_namespace.empty()) {
       return Respond(200, absl::StrCat(R"({"etcdserver":")", etcd::kServerVersion,
-                                       R"(","etcdcluster":")", etcd::kClusterVersion, "\"}"));
+                                       R"(","etcdcluster":")", etcd::kClusterVersion,
+                                       R"(","storage":")", etcd::kStorageVersion, "\"}"));
     }
     if (std::optional<HealthPage> page = HealthPageAt(node(), path, query)) {
       return Respond(page->is_healthy ? 200 : 503, std::move(page->text),

@@ -257,6 +257,18 @@ class GatewayTest(unittest.TestCase):
                     seen, text = curl(self.cluster, version, f'/v3/{path}', body=body)
                     self.assertEqual((seen, json.loads(text)['code']), (status, code))
 
+    def test_range_stream_is_unimplemented(self):
+        """kube-apiserver tries this method of etcd 3.7 whatever the version, and falls back to Range only after this code."""
+        self.assertEqual(raw_call(self.endpoint, '/etcdserverpb.KV/RangeStream', field(1, b'a'))[0][0], UNIMPLEMENTED)
+
+    def test_a_watch_from_a_negative_revision_ends_as_compacted(self):
+        self.api.etcd.Put(key=b'negative')
+        for revision in (-1, -2):
+            watch = Stub(self.api, 'etcdserverpb.Watch').Watch(create_request={'key': b'negative', 'start_revision': revision})
+            ending = next(response for response in watch if response.canceled or response.events)
+            watch.cancel()
+            self.assertTrue(ending.canceled and ending.compact_revision > 0, ending)
+
     def test_unimplemented_methods_name_a_replacement(self):
         for method, path, replacement in (('etcdserverpb.Cluster/MemberAdd', 'cluster/member/add', '`quorate members`'),
                                           ('etcdserverpb.Cluster/MemberRemove', 'cluster/member/remove', '`quorate members`'),
@@ -341,10 +353,19 @@ class MaintenanceTest(unittest.TestCase):
         with self.assertRaisesRegex(grpc.RpcError, 'required revision is a future revision'):
             Stub(self.api, 'etcdserverpb.Maintenance').HashKV(revision=revision + 100)
 
+    def test_hashkv_names_the_revision_that_it_has_hashed(self):
+        earlier, last = (self.api.etcd.Put(key=b'to hash').header.revision for _ in range(2))
+        for requested, hashed in ((0, last), (-1, last), (last, last), (earlier, earlier)):
+            reply = Stub(self.api, 'etcdserverpb.Maintenance').HashKV(revision=requested)
+            self.assertEqual((reply.hash_revision, reply.header.revision), (hashed, last))
+
+    def test_each_part_of_a_snapshot_names_the_storage_version(self):
+        self.assertEqual({part.version for part in Stub(self.api, 'etcdserverpb.Maintenance').Snapshot()}, {'3.6.0'})
+
     def test_status_and_defrag_of_the_cluster(self):
         statuses = json.loads(self.etcdctl('endpoint', 'status', '--cluster', '-w', 'json', nodes=[2]))
         self.assertEqual({one['Endpoint']: (one['Status']['header']['member_id'], one['Status']['version']) for one in statuses},
-                         {f'http://{endpoint}': (node, '3.5.24') for node, endpoint in self.cluster.endpoints.items()})
+                         {f'http://{endpoint}': (node, '3.6.11') for node, endpoint in self.cluster.endpoints.items()})
         self.assertEqual(self.etcdctl('defrag', '--cluster', nodes=[2]).count('Finished defragmenting'), 3)
 
     def test_move_leader(self):
@@ -356,6 +377,30 @@ class MaintenanceTest(unittest.TestCase):
                                        (target % 3 + 1, target, 'not leader')):
             status, reply = post(self.cluster.endpoints[node], 'maintenance/transfer-leadership', {'targetID': transferee})
             self.assertEqual((status, reply['message']), (400, f'etcdserver: {text}'))
+
+
+class StatusTest(unittest.TestCase):
+    def test_size_and_quota_are_never_0(self):
+        """etcdctl 3.6 divides by the size."""
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cluster = self.enterContext(GrpcCluster(directory, PORT, 1, etcd_namespace=NAMESPACE))
+        cluster.create(NODE)
+        client, unlimited = self.enterContext(cluster.client(1, cluster.add_namespace(NAMESPACE))), (1 << 63) - 1
+        for words, size, quota in ((['PING'], 1, unlimited), (['SET', 'key', 'value'], 8, unlimited),
+                                   (['NS.QUOTA', NAMESPACE, 0, 5000], 8, 5000), (['DEL', 'key'], 1, 5000),
+                                   (['NS.QUOTA', NAMESPACE, 10, 0], 1, unlimited)):
+            with self.subTest(words):
+                client.retry(*words)
+                _, reply = post(cluster.grpc_place(1), 'maintenance/status', {})
+                self.assertEqual([int(reply[name]) for name in ('dbSize', 'dbSizeInUse', 'dbSizeQuota')], [size, size, quota])
+                self.assertEqual((reply['storageVersion'], reply['downgradeInfo']), ('3.6.0', {}))
+
+    def test_the_fields_of_3_6_have_the_numbers_of_etcd(self):
+        cluster = self.enterContext(Quorate(NODE, PORT, size=1))
+        _, status = raw_call(cluster.endpoints[1], '/etcdserverpb.Maintenance/Status')
+        self.assertIn(field(2, b'3.6.11') + b'\x18\1', status)  # and a size of 1 for the new namespace
+        self.assertTrue(status.endswith(field(11, b'3.6.0') + b'\x60' + b'\xff' * 8 + b'\x7f' + field(13, b'')), status)
+        self.assertTrue(raw_call(cluster.endpoints[1], '/etcdserverpb.Maintenance/HashKV')[1].endswith(b'\x20\1'))
 
 
 class WithoutGrantTest(unittest.TestCase):

@@ -104,8 +104,11 @@ class AccessTest(unittest.TestCase):
                         self.assertEqual((code, outcome), ('PERMISSION_DENIED', 'not-applied'))
         reader = apis['reader']
         status = {caller: Stub(api, 'etcdserverpb.Maintenance').Status for caller, api in apis.items()}
-        self.assertEqual([field.name for field, _ in status[None]().ListFields()], ['header', 'version', 'leader'])
-        self.assertEqual((failure(status['outsider'])[0], status['reader']().dbSize > 0), ('PERMISSION_DENIED', True))
+        anonymous = status[None]()
+        self.assertEqual([field.name for field, _ in anonymous.ListFields()],
+                         ['header', 'version', 'dbSize', 'leader', 'dbSizeInUse', 'storageVersion', 'downgradeInfo'])
+        self.assertEqual((anonymous.dbSize, anonymous.dbSizeInUse), (1, 1))
+        self.assertEqual((failure(status['outsider'])[0], status['reader']().dbSize > 1), ('PERMISSION_DENIED', True))
         self.assertEqual(failure(Stub(self.api(metadata=[('token', 'old')]), 'etcdserverpb.Maintenance').Status)[0], 'UNAUTHENTICATED')
         self.assertEqual(failure(reader.kv.Txn, success=[{'get': {'key': b'k'}}])[0], 'OK')
         self.assertEqual(failure(reader.etcd.Txn, success=[{'request_range': {'key': b'k'}}])[0], 'OK')
