@@ -80,7 +80,7 @@ class RespWriter final : public ValueWriter {
   void NullArray() override;
   void Array(std::size_t count) override { Header('*', count); }
   void Map(std::size_t pairs) override;
-  void Set(std::size_t count) { Header(version_ == RespVersion::k3 ? '~' : '*', count); }
+  void Set(std::size_t count) override { Header(version_ == RespVersion::k3 ? '~' : '*', count); }
   // A text for people: of its own kind in version 3.
   void Text(std::string_view text) override;
 

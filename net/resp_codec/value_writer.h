@@ -23,6 +23,8 @@ class ValueWriter {
   virtual void NullArray() = 0;
   virtual void Array(std::size_t count) = 0;
   virtual void Map(std::size_t pairs) = 0;
+  // An array whose order has no meaning.
+  virtual void Set(std::size_t count) { Array(count); }
 };
 
 }  // namespace quorate
