@@ -7,6 +7,7 @@ net_lib = static_library(
   'peer/frame.cc',
   'peer/link.cc',
   'peer/link_table.cc',
+  'resp/collection.cc',
   'resp_codec/resp.cc',
   'resp_codec/resp_reply.cc',
   'peer/send_queue.cc',

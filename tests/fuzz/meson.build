@@ -2,6 +2,7 @@
 # others, and -Dlibfuzzer=true (clang) builds them for libFuzzer.
 fuzz_targets = {
   'codec_fuzz': [net_dep, net_lib, '200000'],
+  'collection_fuzz': [net_dep, net_lib, '100000'],
   'command_fuzz': [engine_dep, engine_lib, '300000'],
   'grpc_fuzz': [[node_dep, proto_dep], node_libs, '8000'],
   'history_fuzz': [sim_dep, sim_libs, '60000'],
