@@ -29,8 +29,8 @@ class ScriptCommands final : public script::CommandRunner {
   ScriptCommands(Computation& outer, const std::optional<Error>& write_error)
       : outer_(outer), write_error_(write_error) {}
 
-  bool Run(Words words, std::string& reply) override {
-    Computation call(outer_.rows(), outer_.caller(), reply, RespVersion::k2);
+  bool Run(Words words, RespVersion version, std::string& reply) override {
+    Computation call(outer_.rows(), outer_.caller(), reply, version);
     const CommandInfo* const info = FindCommand(words[0]);
     if (const std::string error = WhyRefused(info, words); !error.empty()) {
       call.reply().Error(error);

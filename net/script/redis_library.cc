@@ -47,7 +47,7 @@ const char* CollectWords(lua_State* lua, std::vector<std::string_view>& words) {
 bool RunCollectedCommand(CallState& state) {
   const Uninterruptible section;
   state.reply.clear();
-  return state.commands->Run(state.words, state.reply);
+  return state.commands->Run(state.words, state.version, state.reply);
 }
 
 // Pushes the reply, and returns whether it is an error.
@@ -60,7 +60,7 @@ bool PushCommandReply(lua_State* lua) {
   if (!RunCollectedCommand(state)) Budget::Of(lua).Exceed(Limit::kMemory);
   Budget::Of(lua).Check();
   std::string_view reply = state.reply;
-  PushReply(lua, reply, state.version);
+  PushReply(lua, reply);
   return state.reply.starts_with('-');
 }
 

@@ -14,8 +14,9 @@ namespace quorate::script {
 class CommandRunner {
  public:
   virtual ~CommandRunner() = default;
-  // Appends the reply in RESP2. false: a limit was exceeded, and the script has to end.
-  virtual bool Run(std::span<const std::string_view> words, std::string& reply) = 0;
+  // Appends the reply in that version. false: a limit was exceeded, and the script has to end.
+  virtual bool Run(std::span<const std::string_view> words, RespVersion version,
+                   std::string& reply) = 0;
 };
 
 // What the functions of the library work with.

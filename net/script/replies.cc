@@ -169,6 +169,18 @@ class LuaReplyWriter {
   const ReplyTarget& target_;
 };
 
+// As {map = {key = value}} or {set = {member = true}}.
+void PushMapOrSet(lua_State* lua, std::string_view& bytes, char kind, std::int64_t count) {
+  lua_createtable(lua, 0, 1);
+  lua_newtable(lua);
+  for (std::int64_t i = 0; i < count; ++i) {
+    PushReply(lua, bytes);
+    kind == '%' ? PushReply(lua, bytes) : lua_pushboolean(lua, 1);
+    lua_rawset(lua, -3);
+  }
+  lua_setfield(lua, -2, kind == '%' ? "map" : "set");
+}
+
 }  // namespace
 
 void PushStatusTable(lua_State* lua, const char* field, std::string_view text) {
@@ -177,7 +189,7 @@ void PushStatusTable(lua_State* lua, const char* field, std::string_view text) {
   lua_setfield(lua, -2, field);
 }
 
-void PushReply(lua_State* lua, std::string_view& bytes, RespVersion version) {
+void PushReply(lua_State* lua, std::string_view& bytes) {
   const char kind = bytes.front();
   const std::string_view line = bytes.substr(1, bytes.find('\r') - 1);
   bytes.remove_prefix(line.size() + 3);
@@ -185,7 +197,9 @@ void PushReply(lua_State* lua, std::string_view& bytes, RespVersion version) {
   std::int64_t number = 0;
   std::from_chars(line.data(), line.data() + line.size(), number);
   if (kind == ':') return lua_pushnumber(lua, static_cast<lua_Number>(number));
-  if (number < 0) return version == RespVersion::k2 ? lua_pushboolean(lua, 0) : lua_pushnil(lua);
+  if (kind == '_') return lua_pushnil(lua);
+  if (number < 0) return lua_pushboolean(lua, 0);
+  if (kind == '%' || kind == '~') return PushMapOrSet(lua, bytes, kind, number);
   if (kind == '$') {
     const auto size = static_cast<std::size_t>(number);
     lua_pushlstring(lua, bytes.data(), size);
@@ -193,7 +207,7 @@ void PushReply(lua_State* lua, std::string_view& bytes, RespVersion version) {
   }
   lua_createtable(lua, static_cast<int>(number), 0);
   for (int i = 1; i <= number; ++i) {
-    PushReply(lua, bytes, version);
+    PushReply(lua, bytes);
     lua_rawseti(lua, -2, i);
   }
 }

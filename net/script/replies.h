@@ -12,9 +12,9 @@ namespace quorate::script {
 // Pushes the table {field = text}, which stands for an error (`err`) or a status (`ok`).
 void PushStatusTable(lua_State* lua, const char* field, std::string_view text);
 
-// Pushes the first reply in `bytes`, and removes it from them. `version`: as set with redis.setresp.
-// Requires: a command has written it in RESP2.
-void PushReply(lua_State* lua, std::string_view& bytes, RespVersion version);
+// Pushes the first reply in `bytes`, and removes it from them.
+// Requires: a command has written it, in the version that was set with redis.setresp.
+void PushReply(lua_State* lua, std::string_view& bytes);
 
 struct ReplyTarget {
   std::string& out;

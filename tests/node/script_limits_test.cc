@@ -17,7 +17,8 @@ constexpr script::Limits kAmpleTime{Seconds(60), kDefaultBytes};
 
 class NoCommands final : public script::CommandRunner {
  public:
-  bool Run(std::span<const std::string_view> /*words*/, std::string& reply) override {
+  bool Run(std::span<const std::string_view> /*words*/, RespVersion /*version*/,
+           std::string& reply) override {
     reply += "+OK\r\n";
     return true;
   }
