@@ -39,28 +39,38 @@ bool MatchesOne(std::string_view pattern, std::size_t& at, unsigned char byte, L
 
 }  // namespace
 
-// After a mismatch only the last star has to take more: what an earlier one took leaves it no fewer ways.
 bool MatchesGlob(std::string_view pattern, std::string_view text, Letters letters) {
+  std::uint64_t steps = UINT64_MAX;
+  return MatchesGlobWithin(pattern, text, steps, letters);
+}
+
+// After a mismatch only the last star has to take more: what an earlier one took leaves it no fewer ways.
+bool MatchesGlobWithin(std::string_view pattern, std::string_view text, std::uint64_t& steps,
+                       Letters letters) {
   std::size_t at = 0;
   std::size_t in_text = 0;
   std::size_t behind_star = std::string_view::npos;
   std::size_t taken_to = 0;
-  while (in_text < text.size()) {
-    if (at < pattern.size() && pattern[at] == '*') {
+  while (steps > 0) {
+    const std::size_t before = at;
+    const bool is_star = at < pattern.size() && pattern[at] == '*';
+    if (!is_star && in_text == text.size()) return at == pattern.size();
+    const bool is_match = !is_star && at < pattern.size() &&
+                          MatchesOne(pattern, at, Folded(text[in_text], letters), letters);
+    steps -= std::clamp<std::uint64_t>(at - before, 1, steps);
+    if (is_star) {
       behind_star = ++at;
       taken_to = in_text;
-    } else if (at < pattern.size() &&
-               MatchesOne(pattern, at, Folded(text[in_text], letters), letters)) {
+    } else if (is_match) {
       ++in_text;
     } else if (behind_star != std::string_view::npos) {
       at = behind_star;
       in_text = ++taken_to;
     } else {
-      return false;
+      break;
     }
   }
-  while (at < pattern.size() && pattern[at] == '*') ++at;
-  return at == pattern.size();
+  return false;
 }
 
 }  // namespace quorate

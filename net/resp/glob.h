@@ -4,6 +4,7 @@
 //   Bytes are bytes: a zero is one, too. Cost: at most their lengths multiplied.
 // Errors: none; a class that is not closed goes to the end.
 #pragma once
+#include <cstdint>
 #include <string_view>
 
 namespace quorate {
@@ -12,5 +13,8 @@ enum class Letters : bool { kAsTheyAre, kOfAnySize };
 
 bool MatchesGlob(std::string_view pattern, std::string_view text,
                  Letters letters = Letters::kAsTheyAre);
+// Takes the bytes of the pattern that it visits from `steps`. Once that is 0, the result means nothing.
+bool MatchesGlobWithin(std::string_view pattern, std::string_view text, std::uint64_t& steps,
+                       Letters letters = Letters::kAsTheyAre);
 
 }  // namespace quorate
