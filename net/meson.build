@@ -50,6 +50,7 @@ commands_lib = static_library(
   'http/status_page.cc',
   'resp/backup_commands.cc',
   'resp/client_command.cc',
+  'resp/collection_commands.cc',
   'resp/computation.cc',
   'resp/connection_commands.cc',
   'resp/data_commands.cc',

@@ -11,6 +11,7 @@ namespace quorate {
 TxnResult Computation::Execute(const Txn& txn) {
   TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
   caller_.has_flushed |= api::FindRangeDelete(txn) != nullptr;
+  caller_.has_written = caller_.has_written || Summarize(txn).writes;
   if (result.status == ReplyStatus::kTooBig)
     AbortAsTooBig(ExceededLimit(Summarize(txn), rows_.sizes()));
   if (out_.size() > max_reply_bytes()) AbortAsTooBig(SizeLimit::kBytesReturned);
@@ -72,7 +73,7 @@ CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, Re
 
 service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& workspace) {
   reply_.clear();
-  caller_.has_flushed = false;
+  caller_.has_flushed = caller_.has_written = caller_.updates_collection = false;
   Computation computation(workspace, caller_, reply_, version_);
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
@@ -86,6 +87,26 @@ service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& worksp
   std::string().swap(reply_);
   computation.reply().Error(computation.error());
   return Verdict::kDiscardWrites;
+}
+
+// The service refuses only a procedure that writes. One such as HDEL of an absent field gets the same error here, so that
+// whether a program works does not depend on the data.
+std::optional<Error> CommandProcedure::ModeError(const NodeContext& node,
+                                                 const service::Result& result) const {
+  const Outcome& outcome = result.outcome;
+  const bool is_eventual = outcome.standing && outcome.standing->mode == Mode::kEventual;
+  const bool is_refused = outcome.refusal == Refusal::kWrongMode;
+  if (!is_eventual || (!is_refused && !result.is_done())) return std::nullopt;
+  if (!caller_.updates_collection || (!is_refused && caller_.has_written)) return std::nullopt;
+  const std::string name = NameOfSpace(node, result.group);
+  return Error(
+      ErrorCode::kWrongMode,
+      absl::StrCat("ns=", name,
+                   ": not applied: a write to a hash or set needs a strong namespace, and "
+                   "this one is eventual; switch it with NS.MODE ",
+                   name,
+                   " strong, or SET each field as a key of its own, such as cart:ann:apples, "
+                   "and read them with KV.RANGE"));
 }
 
 }  // namespace quorate

@@ -25,7 +25,11 @@ struct CommandInfo;
 struct ProcedureCaller {
   ProcedureCursors cursors;
   GroupId home;
-  bool has_flushed = false;  // in the last run, unless its writes were discarded
+  // Of the last run:
+  bool has_flushed = false;  // unless its writes were discarded
+  bool has_written = false;  // it has run an operation that may write
+  bool updates_collection =
+      false;  // it has a write command of a hash or set, even one that changes nothing
 };
 
 class Computation {
@@ -102,6 +106,8 @@ class CommandProcedure final : public service::Procedure {
   std::size_t reply_bytes() const override { return reply_.size(); }
   const std::string& reply() const { return reply_; }
   bool has_flushed() const { return caller_.has_flushed; }
+  // The reply to a write of a hash or set in an eventual namespace, in place of any other. nullopt: that is not the case.
+  std::optional<Error> ModeError(const NodeContext& node, const service::Result& result) const;
   bool is_exec() const { return form_ == Form::kArrayOfReplies; }
 
  private:

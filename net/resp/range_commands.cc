@@ -8,6 +8,7 @@
 #include "engine/kv/txn.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
+#include "net/resp/collection.h"
 #include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
@@ -35,9 +36,12 @@ service::Execute ReadOfPage(const KeySpan& range, std::uint64_t limit = 0) {
 struct ScanWords {
   std::string pattern = "*";
   std::uint64_t count = kRowsOfScan;
-  bool wants_strings = true;  // TYPE of something else: nothing is found
-  const char* error = nullptr;
+  std::optional<std::string> type = {};
+  std::string error = {};
 
+  bool AcceptsType(std::string_view value) const {
+    return !type || Is(*type, TypeNameOfValue(value));
+  }
   // Only keys that begin as the pattern does can match.
   KeySpan Candidates() const {
     const std::string prefix = pattern.substr(0, pattern.find_first_of("*?[\\"));
@@ -50,6 +54,11 @@ constexpr const char* kUnknownCursor =
     "cursor 0";
 constexpr const char* kLongPattern = "ERR pattern too long: the limit is 4096 bytes";
 
+bool IsRedisTypeName(std::string_view word) {
+  constexpr std::string_view kNames[] = {"string", "hash", "set", "list", "zset", "stream"};
+  return std::ranges::any_of(kNames, [word](std::string_view name) { return Is(word, name); });
+}
+
 ScanWords ParseScan(Words words) {
   ScanWords scan;
   if (words.size() % 2 != 0) scan.error = "ERR syntax error";  // an option without its value
@@ -57,7 +66,9 @@ ScanWords ParseScan(Words words) {
     if (Is(words[i], "MATCH")) {
       scan.pattern = std::string(words[i + 1]);
     } else if (Is(words[i], "TYPE")) {
-      scan.wants_strings = Is(words[i + 1], "STRING");
+      scan.type = std::string(words[i + 1]);
+      if (!IsRedisTypeName(*scan.type))
+        scan.error = absl::StrCat("ERR unknown type name '", scan.type->substr(0, 128), "'");
     } else if (const std::optional<std::int64_t> count = ParseInteger(words[i + 1]);
                Is(words[i], "COUNT") && count && *count > 0) {
       scan.count = static_cast<std::uint64_t>(*count);
@@ -81,7 +92,8 @@ ScanPage PageOf(const ScanWords& scan, const OpResult& page) {
   for (const ReplyRow& row : page.rows) {
     if (comparisons > kMostComparisons) return {std::move(keys), row.key};
     comparisons += scan.pattern.size() * row.key.size();
-    if (scan.wants_strings && MatchesGlob(scan.pattern, row.key)) keys.push_back(row.key);
+    if (MatchesGlob(scan.pattern, row.key) && (!row.value || scan.AcceptsType(*row.value)))
+      keys.push_back(row.key);
   }
   return {std::move(keys), page.value};
 }
@@ -155,7 +167,9 @@ ScanPage ComputePage(Computation& call, const ScanWords& scan, std::string_view 
       call.Abort("TOOBIG not applied: the pattern is too long for so many keys");
       return {};
     }
-    if (scan.wants_strings && MatchesGlob(scan.pattern, *key)) page.keys.push_back(*key);
+    if (MatchesGlob(scan.pattern, *key) &&
+        (!scan.type || scan.AcceptsType(ValueOf(call.Run(GetOp{*key})))))
+      page.keys.push_back(*key);
     key = call.rows().KeyFrom(std::string(*key) + '\0', range.to);
   }
   if (key) page.next = *key;
@@ -181,7 +195,7 @@ void ComputeKeys(Computation& call, Words words) {
 
 void ComputeScan(Computation& call, Words words) {
   const ScanWords scan = ParseScan(words);
-  if (scan.error != nullptr) return call.reply().Error(scan.error);
+  if (!scan.error.empty()) return call.reply().Error(scan.error);
   const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
   const std::optional<std::string> position =
       from == 0 ? "" : call.cursors().PositionOf(call.rows(), from);
@@ -210,7 +224,7 @@ void RunDbsize(Session& call, Words /*words*/) {
 
 void RunScan(Session& call, Words words) {
   const ScanWords scan = ParseScan(words);
-  if (scan.error != nullptr) return call.Error(scan.error);
+  if (!scan.error.empty()) return call.Error(scan.error);
   KeySpan range = scan.Candidates();
   const std::uint64_t limit =
       std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows);

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "net/resp/collection_commands.h"
 #include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
@@ -61,6 +62,7 @@ void WriteArgument(std::string_view argument, ValueWriter& out) {
 const char* SectionOf(const CommandInfo& info) {
   if (std::string_view(info.name).find('.') != std::string_view::npos) return "quorate";
   if (info.access == Access::kAdmin) return "server";
+  if (const char* const group = CollectionGroupOf(info)) return group;
   return info.keys.first == 0 ? "connection" : "string";
 }
 
@@ -84,7 +86,10 @@ constexpr CommandsOfRelease kCommandsByRelease[] = {
      "setrange substr touch"},
     {"0.3.0", "backup.age cluster.scrub ns.restore"},
     {"0.5.0", "kv.del ns.fallback ns.late ns.late.clear"},
-    {"0.6.0", "cluster.losses ns.late.guards ns.losses"},
+    {"0.6.0",
+     "cluster.losses hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hscan "
+     "hset hsetnx hstrlen hvals ns.late.guards ns.losses sadd scard sismember smembers smismember "
+     "srem sscan"},
 };
 
 const char* FirstReleaseOf(const CommandInfo& info) {

@@ -56,7 +56,20 @@ std::int64_t CountBits(std::string_view value, std::size_t start, std::size_t co
   return bits;
 }
 
-std::optional<long double> ParseFloat(std::string_view word) {
+// false: it has aborted the request.
+bool GrowTo(Computation& call, std::string& value, std::size_t size) {
+  if (size <= value.size()) return true;
+  if (size > call.rows().sizes().max_value_bytes) {
+    call.AbortAsTooBig(SizeLimit::kValue);
+    return false;
+  }
+  value.resize(size);
+  return true;
+}
+
+}  // namespace
+
+std::optional<long double> ParseRedisFloat(std::string_view word) {
   if (word.empty() || word.size() >= kMaxFloatBytes ||
       absl::ascii_isspace(static_cast<unsigned char>(word[0])))
     return std::nullopt;
@@ -70,27 +83,13 @@ std::optional<long double> ParseFloat(std::string_view word) {
   return number;
 }
 
-// Without an exponent or trailing zeros.
-std::string FloatText(long double number) {
+std::string RedisFloatText(long double number) {
   std::string text(kMaxFloatBytes, '\0');
   text.resize(static_cast<std::size_t>(std::snprintf(text.data(), text.size(), "%.17Lf", number)));
   text.erase(text.find_last_not_of('0') + 1);
   if (text.ends_with('.')) text.pop_back();
   return text == "-0" ? "0" : text;
 }
-
-// false: it has aborted the request.
-bool GrowTo(Computation& call, std::string& value, std::size_t size) {
-  if (size <= value.size()) return true;
-  if (size > call.rows().sizes().max_value_bytes) {
-    call.AbortAsTooBig(SizeLimit::kValue);
-    return false;
-  }
-  value.resize(size);
-  return true;
-}
-
-}  // namespace
 
 OpsFormatter TranslateGetRange(Words words, TxnDraft& draft) {
   const std::optional<std::int64_t> first = ParseInteger(words[2]);
@@ -166,12 +165,12 @@ void ComputeSetBit(Computation& call, Words words) {
 
 void ComputeIncrementByFloat(Computation& call, Words words) {
   const std::optional<long double> number =
-      ParseFloat(call.Run(GetOp{words[1]}).value.value_or("0"));
-  const std::optional<long double> by = ParseFloat(words[2]);
+      ParseRedisFloat(call.Run(GetOp{words[1]}).value.value_or("0"));
+  const std::optional<long double> by = ParseRedisFloat(words[2]);
   if (!number || !by) return call.reply().Error("ERR value is not a valid float");
   if (!std::isfinite(*number + *by))
     return call.reply().Error("ERR increment would produce NaN or Infinity");
-  const std::string sum = FloatText(*number + *by);
+  const std::string sum = RedisFloatText(*number + *by);
   call.Run(PutOp{words[1], sum, {Ttl::Kind::kKeep}});
   call.reply().Bulk(sum);
 }

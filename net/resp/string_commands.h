@@ -6,6 +6,11 @@
 
 namespace quorate {
 
+// nullopt: it is no number, or NaN.
+std::optional<long double> ParseRedisFloat(std::string_view word);
+// Without an exponent or trailing zeros.
+std::string RedisFloatText(long double number);
+
 OpsFormatter TranslateGetRange(Words words, TxnDraft& draft);
 OpsFormatter TranslateGetBit(Words words, TxnDraft& draft);
 OpsFormatter TranslateBitCount(Words words, TxnDraft& draft);

@@ -1,4 +1,4 @@
-// The commands of Redis's other data types, which get an error that explains why they are unknown.
+// The data commands of Redis that Quorate lacks, which get an error that explains why they are unknown.
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "net/resp/table.h"
@@ -16,13 +16,12 @@ constexpr Family kUnsupportedFamilies[] = {
      " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx "
      "lrange lrem lset ltrim rpop "
      "rpoplpush rpush rpushx sort sort_ro "},
-    {"sets",
-     " sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember "
-     "smove spop srandmember srem sscan "
-     "sunion sunionstore "},
-    {"hashes",
-     " hdel hexists hexpire hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hpexpire "
-     "hrandfield hscan hset hsetnx hstrlen hvals "},
+    {"commands on several sets",
+     " sdiff sdiffstore sinter sintercard sinterstore smove sunion sunionstore "},
+    {"random fields and members", " hrandfield spop srandmember "},
+    {"TTLs of single fields",
+     " hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex "
+     "httl "},
     {"sorted sets",
      " bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard "
      "zinterstore zlexcount zmpop zmscore "
@@ -49,7 +48,8 @@ std::string UnsupportedText(std::string_view command) {
   const std::string word = absl::StrCat(" ", absl::AsciiStrToLower(std::string(command)), " ");
   for (const Family& family : kUnsupportedFamilies) {
     if (family.commands.find(word) != std::string_view::npos)
-      return absl::StrCat(": Quorate stores only strings; ", family.name, " are not supported");
+      return absl::StrCat(": Quorate stores strings, hashes and sets; ", family.name,
+                          " are not supported");
   }
   return "";
 }

@@ -283,9 +283,9 @@ TEST(Keyspace, ATransactionCountsMoreKeysThanItMayVisit) {
 }
 
 TEST(Keyspace, OtherDataTypesAreRefusedWithTheReason) {
-  EXPECT_EQ(
-      TestClient().Send("HSET h f v\n"),
-      "-ERR unknown command 'HSET': Quorate stores only strings; hashes are not supported\r\n");
+  EXPECT_EQ(TestClient().Send("LPUSH list v\n"),
+            "-ERR unknown command 'LPUSH': Quorate stores strings, hashes and sets; lists are not "
+            "supported\r\n");
 }
 
 }  // namespace
