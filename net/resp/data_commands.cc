@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/txn.h"
 #include "net/api/call.h"
+#include "net/resp/collection.h"
 
 namespace quorate {
 namespace {
@@ -256,9 +257,9 @@ OpsFormatter TranslateExists(Words words, TxnDraft& draft) {
 }
 
 OpsFormatter TranslateType(Words words, TxnDraft& draft) {
-  draft.Add(GetOp{words[1], false});
+  draft.Add(GetOp{words[1]});
   return [](OpResults ops, const Result&, ValueWriter& out) {
-    out.Simple(Succeeded(ops.front()) ? "string" : "none");
+    out.Simple(Succeeded(ops.front()) ? TypeNameOfValue(ValueOf(ops.front())) : "none");
   };
 }
 
