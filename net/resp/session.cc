@@ -404,6 +404,9 @@ void Session::Format(const Pending& pending, const service::Result& result, std:
   }
   RespWriter out(out_, pending.version);
   if (pending.format) return pending.format(result, out);
+  if (const auto error =
+          pending.procedure ? pending.procedure->ModeError(node(), result) : std::nullopt)
+    return out.Error(error->message());
   const bool is_good_run = result.txns > 1 && std::holds_alternative<TxnResult>(result.body);
   if (const auto error = is_good_run ? std::nullopt : ResultError(node(), result))
     return out.Error(
