@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'login_namespace_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
+node_tests = ['admin_test', 'collections_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'login_namespace_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
 
 sources = ['lock_schedules_test.cc']
 foreach name : node_tests
@@ -12,7 +12,7 @@ program = executable(
 )
 
 foreach name : node_tests
-  test(name, program, args: name, suite: name in ['commands_test', 'script_limits_test', 'scripts_test'] ? ['unit', 'asan'] : 'unit', timeout: 60)
+  test(name, program, args: name, suite: name in ['collections_test', 'commands_test', 'script_limits_test', 'scripts_test'] ? ['unit', 'asan'] : 'unit', timeout: 60)
 endforeach
 test('lock_schedules_test', program, args: 'lock_schedules_test', suite: 'tools', timeout: 300)
 

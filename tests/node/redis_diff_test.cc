@@ -1,6 +1,7 @@
 // The same commands to a Redis server and to a node: the same replies, byte for byte. Whoever wrote a client for one of them
 // has written it for the other.
 // usage: redis_diff_test REDIS_SERVER
+// The case Collections.* also takes valkey-server. The others compare with errors of scripts that Valkey has reworded.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
@@ -197,6 +198,102 @@ RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
     // A key that was absent, came and went has changed for Redis; here it is as it was.
     if (watches_absent && line[0] == "EXEC" && expected == "*-1\r\n") return;
     RC_FAIL("Redis: " + expected + "\nhere:  " + got + "\nat the end of\n" +
+            Shown({lines.begin(), lines.begin() + (&line - lines.data()) + 1}));
+  }
+}
+
+// A command on a hash or set, or on a whole key. String commands only overwrite, because they would see the encoding.
+// Redis 7.0 lists a set in a fixed order only if its members are integers.
+rc::Gen<Line> AnyCollectionLine(bool lists_sets) {
+  const auto key = [] { return rc::gen::element<std::string>("a", "a", "b", "b", "Key 3"); };
+  const auto field = [] {
+    return rc::gen::element<std::string>("f", "f", "g", "F", "7", "", "two\r\nlines",
+                                         std::string(1, '\0'), std::string(200, 'n'));
+  };
+  const auto member = [&] {
+    return lists_sets ? rc::gen::element<std::string>("0", "7", "-12", "10", "9223372036854775807")
+                      : field();
+  };
+  const auto value = [] {
+    return rc::gen::oneOf(
+        Value(), Value(),
+        rc::gen::element<std::string>("007", "-0", "inf", "1e3", "-9223372036854775808",
+                                      std::string(128, 'v')));
+  };
+  const auto scan = [&](const char* name) {
+    return rc::gen::oneOf(
+        Words(name, key(), rc::gen::element<std::string>("0", "0", "+5", "x")),
+        Words(name, key(), rc::gen::just<std::string>("0"),
+              rc::gen::element<std::string>("MATCH", "match", "COUNT", "TYPE"),
+              rc::gen::element<std::string>("*", "[fg7]", "?*0", "1", "0", "(none)")));
+  };
+  const auto hashes = rc::gen::oneOf(
+      Words("HSET", key(), field(), value()), Words("hset", key(), field(), value(), Maybe({"f"})),
+      Words("HSET", key(), field(), value(), field(), value(), field(), value()),
+      Words("HMSET", key(), field(), value(), field(),
+            rc::gen::element<std::string>("1", "(none)")),
+      Words("HSETNX", key(), field(), value()), Words("HDEL", key(), field(), Maybe({"f", "g"})),
+      Words("HDEL", key(), field(), field(), field(), field(), field(), field(), field()),
+      Words("HINCRBY", key(), field(), Number()),
+      Words("HINCRBYFLOAT", key(), field(),
+            rc::gen::element<std::string>("0.1", "-1.5", "3e3", "inf", "nan", " 1", "0x10", "")),
+      Words("HGET", key(), field()), Words("HSTRLEN", key(), field()),
+      Words("HEXISTS", key(), field()), Words("HMGET", key(), field(), Maybe({"f"})),
+      Words("HMGET", key(), field(), field(), field(), field(), field()), Words("HLEN", key()),
+      Words("HGETALL", key()), Words("HKEYS", key()), Words("hvals", key()), scan("HSCAN"));
+  const auto count = Words("SCARD", key());
+  const auto sets = rc::gen::oneOf(
+      Words("SADD", key(), member()), Words("sadd", key(), member(), member(), member()),
+      Words("SREM", key(), member(), member()), Words("SISMEMBER", key(), member()),
+      Words("SMISMEMBER", key(), member(), member(), member(), member(), member()), count,
+      lists_sets ? Words("SMEMBERS", key()) : count, lists_sets ? scan("SSCAN") : count);
+  const auto keys =
+      rc::gen::oneOf(Words("SET", key(), Value(), Maybe({"NX", "KEEPTTL"})), Words("DEL", key()),
+                     Words("TYPE", key()), Words("EXISTS", key()), Words("EXPIREAT", key(), Date()),
+                     Words("EXPIRETIME", key()), Words("RENAME", key(), key()),
+                     Words("COPY", key(), key(), Maybe({"REPLACE"})));
+  return rc::gen::weightedOneOf<Line>({{5, hashes}, {3, sets}, {2, keys}});
+}
+
+// In RESP3 a script gets maps and sets as tables, which it returns here as sorted lists.
+Line InScript(const Line& line, const std::string& version) {
+  Line script = {"EVAL",
+                 "redis.setresp(" + version +
+                     ") local reply, list = redis.pcall(unpack(ARGV)), {} "
+                     "if type(reply) ~= 'table' or not (reply.map or reply.set) then "
+                     "return {type(reply), reply} end "
+                     "for k, v in pairs(reply.map or reply.set) do "
+                     "list[#list + 1] = k .. '=' .. tostring(v) end "
+                     "table.sort(list) return {next(reply), list}",
+                 "0"};
+  script.insert(script.end(), line.begin(), line.end());
+  return script;
+}
+
+RC_GTEST_PROP(Collections, ReplyAsInRedis, ()) {
+  const auto command = AnyCollectionLine(*rc::gen::arbitrary<bool>());
+  const auto control =
+      rc::gen::oneOf(Words("MULTI"), Words("EXEC"), Words("EXEC"), Words("WATCH", Key()));
+  const auto script = rc::gen::apply(InScript, command, rc::gen::element<std::string>("2", "3"));
+  const auto lines = *rc::gen::scale(
+      2, rc::gen::container<std::vector<Line>>(rc::gen::resize(
+             100, rc::gen::weightedOneOf<Line>({{8, command}, {2, control}, {3, script}}))));
+  Redis& redis = FreshRedis();
+  // Up to these sizes, Redis keeps the fields of a hash in order.
+  redis.Say({"CONFIG", "SET", "hash-max-listpack-value", "1000"});
+  TestClient node;
+  const Line hello = {"HELLO", *rc::gen::element<std::string>("2", "3")};
+  redis.Say(hello);
+  node.Say(hello);
+  for (const Line& line : lines) {
+    // Replies.AreThoseOfRedis has the watches of absent keys, and nested transactions.
+    const bool is_in_multi = node.session().state().multi.is_open;
+    if (line[0] == "MULTI" && is_in_multi) continue;
+    if (line[0] == "WATCH" && (is_in_multi || redis.Say({"EXISTS", line[1]}) == ":0\r\n")) continue;
+    const std::string expected = redis.Say(line);
+    const std::string got = node.Say(line);
+    if (got == expected) continue;
+    RC_FAIL("Redis: " + expected + "\nhere:  " + got + "\nat the end of\n" + Shown({hello}) +
             Shown({lines.begin(), lines.begin() + (&line - lines.data()) + 1}));
   }
 }
