@@ -4,6 +4,7 @@
 usage: late_list_test.py QUORATE QUORATE_NODE
 LATE_KEYS sets the size of the long list.
 """
+import base64
 import json
 import os
 import pathlib
@@ -106,6 +107,47 @@ class LateListTest(unittest.TestCase):
         self.cli('ns conflicts carts --clear --save taken')
         self.assertEqual((len(printed[0]), printed[1], self.saved('late-carts-*.json')), (len(late), [], printed[0]))
         self.assertEqual((self.directory / 'taken').read_text(), 'kept')
+
+    def test_hashes_and_sets_are_shown_by_their_fields_and_put_back_whole(self):
+        self.one.switch('carts', 'strong')
+        self.one.retry('HSET', 'hash', 'apples', 3, 'a "b"  c', b'\xff\n', 'long', 'v' * 50)
+        self.one.retry('SADD', 'set', 'red', '')
+        self.one.retry('SET', 'text', 'set {"red", ""}')
+        keys = 'hash', 'set', 'text'
+        values = self.one.retry('MGET', *keys)
+        self.assertEqual(self.cli('get hash --ns carts').stdout,
+                         f'field        value\napples       3\na "b" \\x20c  \\xff\\x0a\nlong         {"v" * 50}\n')
+        self.assertEqual(self.cli('get set --ns carts').stdout, 'member\nred\n""\n')
+        as_json = [json.loads(self.cli(f'get {key} --ns carts --json').stdout) for key in keys]
+        self.assertEqual((as_json[0]['type'], as_json[0]['fields'][1]), ('hash', {'name': 'a "b"  c', 'value': {'base64': '/wo='}}))
+        self.assertEqual(as_json[1], {'base64': base64.b64encode(values[1]).decode(), 'type': 'set', 'members': ['red', '']})
+        start = r'hash {"apples": "3", "a \x22b\x22 \x20c": "\xff\x0a", "long": "'
+        lines = [start + 'v' * 50 + '"}', 'set {"red", ""}', r'\x73et {"red", ""}']
+
+        def last_cells(command):
+            return [row.split('  ')[-1].strip() for row in self.cli(command).stdout.splitlines()[1:4]]
+
+        self.assertEqual(last_cells('range --ns carts'), lines)
+        self.one.switch('carts', 'eventual')
+        wait_until(lambda: self.three('HGET', 'hash', 'apples') == b'3' and self.three('SET', 'ready', 1) == 'OK', 'node 3 has switched')
+        self.switch_without_3()
+        for key, value in zip(keys, values):
+            self.three.retry('SET', key, value)
+        self.one.retry('MSET', *(word for key in keys for word in (key, 'strong')))
+        self.heal(3)
+        self.assertEqual(last_cells('ns conflicts carts --late'), lines)
+        self.assertEqual(last_cells('ns conflicts carts'), [start + 'v' * 19 + '"...}', *lines[1:]])
+        self.assertEqual(self.apply(), dict.fromkeys(keys, 'written'))
+        self.assertEqual(self.one.retry('HINCRBY', 'hash', 'apples', 1), 4)
+
+    def test_fallback_serves_reads_of_a_hash_but_no_field_writes(self):
+        self.one.switch('carts', 'strong')
+        self.one.retry('NS.FALLBACK', 'carts', 'ALLOW')
+        self.three.retry('HSET', 'hash', 'apples', 3)
+        self.start_fallback(self.three)
+        self.assertEqual(self.three.retry('HGETALL', 'hash'), [b'apples', b'3'])
+        for command in 'HSET hash pears 5', 'HDEL hash absent':
+            self.assertRegex(self.three(*command.split()), '^CLUSTERDOWN')
 
     def test_a_ttl_change_undoes_no_update_and_no_delete(self):
         keys = 'ttl:same', 'ttl:updated', 'ttl:deleted', 'ttl:longer', 'ttl:endless'

@@ -15,6 +15,7 @@
 #include "tools/cli/late_copy.h"
 #include "tools/cli/late_list.h"
 #include "tools/cli/retrying_client.h"
+#include "tools/cli/value_text.h"
 
 namespace quorate::cli {
 namespace {
@@ -45,10 +46,7 @@ void AddRecordCells(const RespReply& record, std::size_t value_bytes, ConflictCe
   const RespReply* const late = record.Find("late");
   cells.push_back(late == nullptr ? "" : late->text);
   const RespReply& value = FieldOf(record, "value");
-  cells.push_back(value.kind == RespReply::Kind::kNull
-                      ? ""
-                      : BytesCell(value.text.substr(0, value_bytes)) +
-                            (value.text.size() > value_bytes ? "..." : ""));
+  cells.push_back(value.kind == RespReply::Kind::kNull ? "" : ValueCell(value.text, value_bytes));
 }
 
 std::string ConflictTable(const std::vector<RespReply>& records, std::size_t value_bytes) {

@@ -9,6 +9,7 @@
 #include "tools/cli/bench.h"
 #include "tools/cli/show.h"
 #include "tools/cli/status_text.h"
+#include "tools/cli/value_text.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
@@ -37,7 +38,7 @@ int Get(const Asking& asking, const std::string& key, Form form) {
   const RespReply reply = AskWhoCan(asking, {"GET", key});
   const bool is_there = reply.kind != RespReply::Kind::kNull;
   if (!is_there && form == Form::kPeople) throw Failure(kRefused, "no such key");
-  PrintReply(reply, form);
+  PrintValue(reply, form);
   return is_there ? kDone : kRefused;
 }
 
@@ -55,7 +56,7 @@ int Range(const Asking& asking, Args args, Form form) {
   const std::vector<RespReply>& found = reply.parts.at(0).parts;
   std::vector<std::vector<std::string>> rows = {{"key", "value"}};
   for (std::size_t i = 0; i + 1 < found.size(); i += 2)
-    rows.push_back({EscapedBytes(found[i].text), EscapedBytes(found[i + 1].text)});
+    rows.push_back({EscapedBytes(found[i].text), ValueLine(found[i + 1].text)});
   if (!found.empty()) std::fputs(Table(rows).c_str(), stdout);
   std::fflush(stdout);
   // Beside the rows, not among them.

@@ -71,7 +71,8 @@ constexpr HelpTopic kTopics[] = {
      "is damaged. Exit code 1 if a node found damage, otherwise 69 if one did not reply. Needs\n"
      "the admin grant.",
      "scrub\nscrub --at db1:7001,db2:7001,db3:7001"},
-    {"get", "KEY", "print a value; exit code 1 if the key does not exist", "",
+    {"get", "KEY", "print a value; exit code 1 if the key does not exist",
+     "A string is printed unchanged, and a hash or set as a table.",
      "get hello\nget apples --ns carts"},
     {"put", "KEY VALUE", "set the value of a key",
      "A value may start with -- unless it is the name of an option. Arguments after a bare -- are\n"

@@ -33,6 +33,7 @@ cli_lib = static_library(
   'space_verbs.cc',
   'status_text.cc',
   'switch_watch.cc',
+  'value_text.cc',
   'verify.cc',
   'verify_checks.cc',
   'verify_clients.cc',

@@ -12,6 +12,7 @@
 #include "tools/cli/interrupt.h"
 #include "tools/cli/processes.h"
 #include "tools/cli/retrying_client.h"
+#include "tools/cli/value_text.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
@@ -60,8 +61,7 @@ void PrintWatchText(const RespReply& message) {
     const RespReply& value = FieldOf(event, "value");
     absl::StrAppend(&text, kind == "rows" ? "row" : Printable(FieldOf(event, "type").text), "\t",
                     EscapedBytes(FieldOf(event, "key").text),
-                    value.kind == RespReply::Kind::kNull ? "" : "\t", EscapedBytes(value.text),
-                    "\n");
+                    value.kind == RespReply::Kind::kNull ? "" : "\t", ValueLine(value.text), "\n");
   }
   std::fputs(text.c_str(), stdout);
   std::fflush(stdout);

@@ -1,0 +1,99 @@
+#include "tools/cli/value_text.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "net/resp/collection.h"
+#include "node/reply_json.h"
+
+namespace quorate::cli {
+namespace {
+
+// Two spaces would look like the end of a cell.
+std::string QuotedBytes(std::string_view bytes) {
+  return "\"" + absl::StrReplaceAll(EscapedBytes(bytes), {{"\"", "\\x22"}, {"  ", " \\x20"}}) +
+         "\"";
+}
+
+std::string CollectionLine(const Collection& collection, std::size_t max_bytes) {
+  std::string text = absl::StrCat(NameOf(collection.type()), " {");
+  // Returns whether the bytes fit. Each string counts as at least one byte.
+  const auto append = [&](const char* separator, std::string_view bytes) {
+    text += separator;
+    if (max_bytes > 0) text += QuotedBytes(bytes.substr(0, max_bytes));
+    const std::size_t cost = std::max<std::size_t>(bytes.size(), 1);
+    const bool fits = cost <= max_bytes;
+    max_bytes -= std::min(cost, max_bytes);
+    return fits;
+  };
+  const char* separator = "";
+  for (const Collection::Field& field : collection) {
+    if (!append(separator, field.name) ||
+        (collection.type() == CollectionType::kHash && !append(": ", field.value)))
+      return text + "...}";
+    separator = ", ";
+  }
+  return text + "}";
+}
+
+std::string UnlikeCollection(std::string text) {
+  if (text.starts_with("hash {") || text.starts_with("set {"))
+    text.replace(0, 1, text.front() == 'h' ? "\\x68" : "\\x73");
+  return text;
+}
+
+std::string CollectionTable(const Collection& collection) {
+  const bool is_hash = collection.type() == CollectionType::kHash;
+  std::vector<std::vector<std::string>> rows = {{is_hash ? "field" : "member"}};
+  if (is_hash) rows.back().emplace_back("value");
+  for (const Collection::Field& field : collection) {
+    rows.push_back({BytesCell(field.name)});
+    if (is_hash) rows.back().push_back(BytesCell(field.value));
+  }
+  return Table(rows);
+}
+
+nlohmann::ordered_json CollectionJson(const RespReply& reply, const Collection& collection) {
+  const auto json_of = [](std::string_view bytes) {
+    return JsonValueOf({RespReply::Kind::kText, std::string(bytes), 0, {}});
+  };
+  nlohmann::ordered_json json = JsonValueOf(reply);
+  json["type"] = NameOf(collection.type());
+  for (const Collection::Field& field : collection) {
+    if (collection.type() == CollectionType::kSet) {
+      json["members"].push_back(json_of(field.name));
+    } else {
+      json["fields"].push_back({{"name", json_of(field.name)}, {"value", json_of(field.value)}});
+    }
+  }
+  return json;
+}
+
+}  // namespace
+
+std::string ValueLine(std::string_view value) {
+  const std::optional<Collection> collection = Collection::Parse(value);
+  return collection ? CollectionLine(*collection, std::string::npos)
+                    : UnlikeCollection(EscapedBytes(value));
+}
+
+std::string ValueCell(std::string_view value, std::size_t max_bytes) {
+  if (const std::optional<Collection> collection = Collection::Parse(value))
+    return CollectionLine(*collection, max_bytes);
+  return UnlikeCollection(BytesCell(value.substr(0, max_bytes))) +
+         (value.size() > max_bytes ? "..." : "");
+}
+
+void PrintValue(const RespReply& reply, Form form) {
+  const std::optional<Collection> collection = Collection::Parse(reply.text);
+  if (!collection) return PrintReply(reply, form);
+  if (form == Form::kJson) return PrintJson(CollectionJson(reply, *collection));
+  std::fputs(CollectionTable(*collection).c_str(), stdout);
+}
+
+}  // namespace quorate::cli
