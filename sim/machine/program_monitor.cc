@@ -46,8 +46,8 @@ bool CouldHaveWritten(const ArrivedCommand& command, const LoggedValue& value) {
     if (name.starts_with("FLUSH")) return !value.value;
     if (!MayWrite(part) || !command.Names(value.key.second)) return false;
     const bool deletes = name == "DEL" || name == "UNLINK" || name == "GETDEL";
-    const bool does_either =
-        name.starts_with("RENAME") || name == "GETEX" || name.find("EXPIRE") != std::string::npos;
+    const bool does_either = name.starts_with("RENAME") || name == "GETEX" || name == "HDEL" ||
+                             name == "SREM" || name.find("EXPIRE") != std::string::npos;
     return does_either || deletes == !value.value;
   });
 }
