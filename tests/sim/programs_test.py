@@ -146,6 +146,22 @@ class ProgramsTest(ProgramsCase):
         for name in ('shrunk.json', 'resolved.json'):
             self.assertIn('counted <b>twice</b>', self.sim('replay', folder / name, code=1))
 
+    def test_hashes_and_sets(self):
+        client = """
+            for n in range(5):
+                retry('SADD', 'seen', f'{me}:{n}')
+                retry(*ADD_ONE)
+            retry('SADD', f'busy{me}', 1)
+            retry('SREM', f'busy{me}', 1)
+            """
+        audit = self.program("assert [call('HGET', 'cart', 'apples'), call('SCARD', 'seen'), call('EXISTS', 'busy0')] == [b'15', 15, 0]")
+        once = 'if redis.call("HSETNX", "cart", ARGV[1], 1) == 1 then redis.call("HINCRBY", "cart", "apples", 1) end'
+        scenario = self.scenario(programs={'lost_reply': 0.2})
+        self.suite(client.replace('ADD_ONE', f"['EVAL', {once!r}, 0, f'{{me}}:{{n}}']"), scenario, '--check', audit, seeds=2)
+        self.suite(client.replace('ADD_ONE', "['HINCRBY', 'cart', 'apples', 1]"), scenario, '--check', audit, seeds=2, code=1)
+        story = (self.directory / 'quorate-sim-failures' / 'safety-CHECK' / 'story.txt').read_text()
+        self.assertRegex(story, r'Needed faults: +c\d loses the reply to its command #\d+, HINCRBY "cart"')
+
     def test_a_stored_recording_replays_and_one_that_no_longer_fits_is_unknown(self):
         self.assertIn('client 0 (c0) exited with code 3: counted twice', self.sim('replay', FIXTURE, code=1))
         recording = json.loads(FIXTURE.read_text())
