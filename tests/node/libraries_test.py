@@ -3,11 +3,14 @@
 
 usage: libraries_test.py QUORATE_NODE|redis-server DIRECTORY [UNITTEST OPTIONS]
 DIRECTORY is where npm_install.sh has installed the Node.js libraries. With redis-server, the checks themselves are tested.
+
+A check named *_failover prints a line once its load runs. The leader is then killed, and the check reads the URL of a survivor.
 """
 import pathlib
 import subprocess
 import sys
 import tempfile
+import threading
 import unittest
 
 from common import wait_until
@@ -17,6 +20,7 @@ SERVER, MODULES = sys.argv.pop(1), pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 16600
 SOURCES = pathlib.Path(__file__).resolve().parent / 'libraries'
 PYTHON = ['/usr/bin/python3', SOURCES / 'python_checks.py']
+HASHES = ['/usr/bin/python3', SOURCES / 'hash_checks.py']
 NODE = ['node', SOURCES / 'node_checks.mjs', MODULES]
 PHP = ['php', SOURCES / 'php_checks.php']
 RUBY = ['ruby', SOURCES / 'ruby_checks.rb']
@@ -49,6 +53,15 @@ CHECKS = {
     'laravel_cache': (PHP, STRONG),
     'rails_cache': (RUBY, BOTH),
     'rack_attack': (RUBY, STRONG),
+    'laravel_throttle_failover': (PHP, STRONG),
+    'laravel_tags_failover': (PHP, STRONG),
+    'ioredis_cart_failover': (NODE, STRONG),
+    'node_redis_cart_failover': (NODE, STRONG),
+    'redis_py_cart_failover': (HASHES, STRONG),
+    'replayed_spring_session_failover': (HASHES, STRONG),
+    'replayed_aspnet_cache_failover': (HASHES, STRONG),
+    'replayed_dapr_state_failover': (HASHES, STRONG),
+    'replayed_flipper_failover': (HASHES, STRONG),
 }
 
 
@@ -61,11 +74,29 @@ class LibrariesTest(unittest.TestCase):
         return [PORT] * 3
 
     def start_cluster(self, directory):
-        cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True))
+        cluster = self.cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True))
         cluster.create(pathlib.Path(SERVER).resolve())
         with cluster.client(1) as admin:
             self.assertEqual(admin.retry('NS.CREATE', 'eventual', 'eventual'), DATABASES['eventual'])
         return [PORT + node for node in cluster.ids]
+
+    def kill_leader(self):
+        """Returns the position of a surviving node."""
+        if SERVER == 'redis-server':
+            return 0
+        with self.cluster.client(1) as client:
+            leader = client.fields('NS.INFO', 'default')['leader']
+        self.cluster.kill(leader)
+        return leader % 3
+
+    def check_through_failover(self, command, urls):
+        with subprocess.Popen(command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as check:
+            deadline = threading.Timer(180, check.kill)
+            deadline.start()
+            self.addCleanup(deadline.cancel)
+            first_line = check.stdout.readline()
+            output, _ = check.communicate(urls[self.kill_leader()] + '\n')
+        self.assertEqual((first_line, check.returncode), ('running\n', 0), output)
 
     def check(self, name, program, mode):
         """On servers of its own, so that no script is cached and no key is left from another check."""
@@ -78,6 +109,9 @@ class LibrariesTest(unittest.TestCase):
                 if SERVER != 'redis-server':
                     wait_until(lambda: b'cluster_version:1\r' not in client('INFO'), 'the cluster version has risen')
         urls = [f'redis://127.0.0.1:{port}/{DATABASES[mode]}' for port in ports]
+        if name.endswith('_failover'):
+            self.check_through_failover([*program, name, mode, *urls], urls)
+            return
         done = subprocess.run([*program, name, mode, *urls], text=True, capture_output=True, timeout=180, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 

@@ -51,7 +51,45 @@ async function listen(app) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
+// Six workers change one cart while the leader is killed. The clients must not send a command again by themselves.
+async function checkCartThroughFailover(clients, {add, read}) {
+  const done = new Map();
+  let [next, failures, target] = [0, 0, Infinity];
+  let survivor;
+  process.stdin.once('data', line => [survivor, target] = [clients[urls.indexOf(String(line).trim())], done.size + 60]);
+  await concurrently(6, async worker => {
+    while (done.size < target) {
+      const item = 'item:' + next++;
+      try {
+        done.set(item, await add(clients[worker % 3], item));
+        if (done.size === 60) console.log('running');
+      } catch {
+        ++failures;
+        await sleep(100);
+      }
+    }
+  });
+  const [cart, items] = await read(survivor);
+  assert.equal(new Set(done.values()).size, done.size);
+  assert.ok(Math.max(...done.values()) <= cart.total && cart.total <= done.size + failures);
+  assert.deepEqual([Object.keys(cart).length - 1, items.length], [Number(cart.total), Number(cart.total)]);
+  for (const item of done.keys()) assert.ok(cart[item] === '1' && items.includes(item), item);
+}
+
 const checks = {
+  ioredis_cart_failover: () => checkCartThroughFailover(
+    urls.map(url => new (require('ioredis'))(url, {retryStrategy: null}).on('error', () => {})), {
+      add: async (client, item) => (await client.multi().hincrby('cart', 'total', 1).hset('cart', item, 1).sadd('items', item).exec())[0][1],
+      read: client => Promise.all([client.hgetall('cart'), client.smembers('items')]),
+    }),
+
+  node_redis_cart_failover: async () => checkCartThroughFailover(
+    await Promise.all(urls.map(url => require('redis').createClient({url, RESP: 3, socket: {reconnectStrategy: false}})
+      .on('error', () => {}).connect())), {
+      add: async (client, item) => (await client.multi().hIncrBy('cart', 'total', 1).hSet('cart', item, 1).sAdd('items', item).exec())[0],
+      read: client => Promise.all([client.hGetAll('cart'), client.sMembers('items')]),
+    }),
+
   // A cluster is one Redis to Redlock, so each instance gets one client.
   async redlock() {
     const Redlock = require('redlock');

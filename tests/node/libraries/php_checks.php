@@ -117,4 +117,57 @@ function laravel_cache(array $urls)
     expect([$first->flush(), $second->get('a')], [true, null]);
 }
 
+// Calls `$step($url, $number)` on the nodes in turn, until 30 calls have succeeded after the leader was killed.
+// Returns the URL of a survivor, the results of the calls that did not throw by their numbers, and the number of the others.
+function through_failover(array $urls, callable $step): array
+{
+    stream_set_blocking(STDIN, false);
+    [$done, $survivor] = [[], false];
+    for ($number = 0, $left = 30; $left > 0; ++$number) {
+        $survivor = $survivor ?: fgets(STDIN);
+        try {
+            $done[$number] = $step($urls[$number % 3], $number);
+        } catch (RedisException) {
+            usleep(10000);
+            continue;
+        }
+        echo count($done) === 30 ? "running\n" : '';
+        $left -= $survivor ? 1 : 0;
+    }
+    return [trim($survivor), $done, $number - count($done)];
+}
+
+function laravel_redis(string $url)
+{
+    require_once 'Illuminate/Cache/autoload.php';
+    require_once 'Illuminate/Redis/autoload.php';
+    return new Illuminate\Redis\RedisManager(null, 'phpredis', ['default' => address($url)]);
+}
+
+function laravel_throttle_failover(array $urls)
+{
+    $attempt = fn ($url, $limit) => laravel_redis($url)->throttle('job')->allow($limit)->every(3600)->block(0)
+        ->then(fn () => true, fn () => false);
+    [$survivor, $done, $failures] = through_failover($urls, fn ($url) => $attempt($url, 20));
+    expect(array_values($done), array_pad(array_fill(0, 20, true), count($done), false));
+    $count = (int) connect($survivor)->hGet('job', 'count');
+    expect($count >= count($done) && $count <= count($done) + $failures, true);
+    expect([$attempt($survivor, $count + 1), $attempt($survivor, $count + 1)], [true, false]);
+}
+
+// Laravel 8 keeps the keys of a tag in a set. Later versions use a sorted set.
+function laravel_tags_failover(array $urls)
+{
+    $tagged = function ($url, $number) {
+        $redis = laravel_redis($url);
+        return (new Illuminate\Cache\Repository(new Illuminate\Cache\RedisStore($redis)))->tags($number % 2 ? 'odd' : 'even');
+    };
+    [$survivor, $done] = through_failover($urls, fn ($url, $number) => expect($tagged($url, $number)->put("page$number", 'x', 600), true));
+    $tagged($survivor, 1)->flush();
+    $stored = array_map(fn ($key) => explode(':', $key)[1], connect($survivor)->keys('*:page*'));
+    foreach (array_keys($done) as $number) {
+        expect([in_array("page$number", $stored), $tagged($survivor, $number)->get("page$number")], $number % 2 ? [false, null] : [true, 'x']);
+    }
+}
+
 $check($urls);
