@@ -12,6 +12,7 @@ run_cluster_bench() {
   shift
   configure_optimized
   [ "$bench" != peers ] || need_packages try peers plot sockets
+  [ "$bench" != hashes ] || need_packages try peers
   case $bench in
     grpc | history | kubernetes | peers)
       build_quietly build-package tests/bench/grpc_load
@@ -64,7 +65,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc history kubernetes peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
+  of_clusters=' contention failover grpc hashes history kubernetes peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
