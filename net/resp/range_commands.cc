@@ -54,11 +54,6 @@ constexpr const char* kUnknownCursor =
     "cursor 0";
 constexpr const char* kLongPattern = "ERR pattern too long: the limit is 4096 bytes";
 
-bool IsRedisTypeName(std::string_view word) {
-  constexpr std::string_view kNames[] = {"string", "hash", "set", "list", "zset", "stream"};
-  return std::ranges::any_of(kNames, [word](std::string_view name) { return Is(word, name); });
-}
-
 ScanWords ParseScan(Words words) {
   ScanWords scan;
   if (words.size() % 2 != 0) scan.error = "ERR syntax error";  // an option without its value
@@ -67,8 +62,6 @@ ScanWords ParseScan(Words words) {
       scan.pattern = std::string(words[i + 1]);
     } else if (Is(words[i], "TYPE")) {
       scan.type = std::string(words[i + 1]);
-      if (!IsRedisTypeName(*scan.type))
-        scan.error = absl::StrCat("ERR unknown type name '", scan.type->substr(0, 128), "'");
     } else if (const std::optional<std::int64_t> count = ParseInteger(words[i + 1]);
                Is(words[i], "COUNT") && count && *count > 0) {
       scan.count = static_cast<std::uint64_t>(*count);

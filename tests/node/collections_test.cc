@@ -173,7 +173,7 @@ TEST(Collections, ScanSelectsKeysByTheirType) {
     EXPECT_EQ(RepliesInEachForm(client, {"SCAN", "0", "TYPE", type}),
               Line({page, "*1\r\n" + page, page}));
   }
-  EXPECT_EQ(client.Send("SCAN 0 TYPE hashes\n"), "-ERR unknown type name 'hashes'\r\n");
+  EXPECT_EQ(client.Send("SCAN 0 TYPE hashes\n"), "*2\r\n$1\r\n0\r\n*0\r\n");
 }
 
 }  // namespace
