@@ -444,6 +444,36 @@ struct LoneEra {
   MonoTime now{1};
 };
 
+// After an unnoticed restore, two leaders of one term can have sealed different logs at one index.
+TEST(EraAlone, ALogThatAPeerListsDespiteAnEqualSealIsSealedAgain) {
+  const WriterId writer(OriginId(2));
+  const auto sealed_at = [&](Index index, bool has_writer) {
+    LogEnds ends;
+    if (has_writer) ends.Set(writer, {OriginSeq(7), Stamp(7), {}});
+    return VersionVector(std::make_shared<const SealedLogs>(SealedLogs{index, ends}));
+  };
+  const auto seals_after = [&](Index seal_of_peer, OriginSeq listed) {
+    LoneEra lone{.era = Era(kA, OriginId(1), 0, {}, Stamp()), .members = {kA, kB}};
+    lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+    lone.era.OnCoverage({.covered = sealed_at(Index(9), true)});
+    VersionVector have = sealed_at(seal_of_peer, false);
+    have.Raise(writer, listed);
+    std::string bytes;
+    Encoder encoder(bytes);
+    Encode(have, encoder);
+    Decoder decoder(bytes);
+    const EraOut out = lone.Step(true, [&](EraContext& context) {
+      context.leads = context.has_log_per_boot = true;
+      lone.era.OnLinkUp(context, kB);
+      lone.era.OnMessage(context, kB, EraHave{.have = DecodeVector(decoder)});
+    });
+    return out.release ? out.release->seals.size() : 0;
+  };
+  EXPECT_EQ(seals_after(Index(9), OriginSeq(7)), 1U);
+  EXPECT_EQ(seals_after(Index(9), OriginSeq()), 0U);
+  EXPECT_EQ(seals_after(Index(8), OriginSeq(7)), 0U) << "it has yet to apply the seal";
+}
+
 // What stands with one majority for one origin, and with another one for the other, is all with nobody but this node.
 TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {
   EraOptions options;
