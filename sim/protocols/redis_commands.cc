@@ -181,6 +181,9 @@ std::string BinaryDigits(const std::string& bytes) {
 
 Command ReadOfValue(std::string_view key, Wording& wording) {
   if (!wording.OneIn(3)) return {WordsOf(wording.OneIn(8) ? "GETEX" : "GET", key), ValueReply, 1};
+  if (wording.OneIn(8))
+    return {WordsOf("TYPE", key),
+            [](const Answer& a) { return Line("+", IsOk(a.ops[0]) ? "string" : "none"); }, 1};
   const std::int64_t first = static_cast<std::int64_t>(wording.Below(48)) - 24;
   const std::int64_t last = static_cast<std::int64_t>(wording.Below(48)) - 24;
   const auto of_value = [](Words words, auto reply) {
@@ -209,9 +212,6 @@ Command ReadOfValue(std::string_view key, Wording& wording) {
 
 Command ReadWithoutValue(std::string_view key, Wording& wording) {
   if (wording.OneIn(8)) return {WordsOf("STRLEN", key), NumberReply, 1};
-  if (wording.OneIn(8))
-    return {WordsOf("TYPE", key),
-            [](const Answer& a) { return Line("+", IsOk(a.ops[0]) ? "string" : "none"); }, 1};
   const bool is_in_seconds = wording.OneIn(2);
   const bool is_unix = wording.OneIn(2);
   const auto reply = [=](const Answer& a) {
