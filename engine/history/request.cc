@@ -74,6 +74,15 @@ void RowFields(auto& row, auto&& field) {
   field("expiry_ms", row.expiry_ms);
 }
 
+// A request is measured several times on its way, and most of its fields are 0.
+struct StepCounter : ByteCounter {
+  void Varint(std::uint64_t number) { return number < 0x80 ? U8(0) : ByteCounter::Varint(number); }
+  void Bytes(std::string_view text) {
+    Varint(text.size());
+    bytes += text.size();
+  }
+};
+
 // Fields at their defaults are left out.
 struct StepRenderer {
   std::string& out;
@@ -95,7 +104,7 @@ struct StepRenderer {
 }  // namespace
 
 std::size_t EncodedSize(std::span<const Step> steps) {
-  FieldSizer sizer{};
+  FieldWriter<StepCounter> sizer{};
   WriteSteps(steps, sizer);
   return sizer.out.bytes;
 }

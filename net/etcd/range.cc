@@ -34,7 +34,7 @@ void WriteField(int field, std::string_view bytes, auto& out) {
   out.Bytes(bytes);
 }
 
-void WriteRow(const history::KeyValueView& row, auto& out) {
+void WriteFields(const history::KeyValueView& row, auto& out) {
   using Row = mvccpb::KeyValue;
   WriteField(Row::kKeyFieldNumber, row.key, out);
   WriteField(Row::kCreateRevisionFieldNumber, row.created, out);
@@ -42,6 +42,25 @@ void WriteRow(const history::KeyValueView& row, auto& out) {
   WriteField(Row::kVersionFieldNumber, row.writes, out);
   WriteField(Row::kValueFieldNumber, row.value, out);
   WriteField(Row::kLeaseFieldNumber, row.lease, out);
+}
+
+void WriteFields(const pb::ResponseHeader& header, auto& out) {
+  using Header = pb::ResponseHeader;
+  WriteField(Header::kClusterIdFieldNumber, static_cast<std::int64_t>(header.cluster_id()), out);
+  WriteField(Header::kMemberIdFieldNumber, static_cast<std::int64_t>(header.member_id()), out);
+  WriteField(Header::kRevisionFieldNumber, header.revision(), out);
+  WriteField(Header::kRaftTermFieldNumber, static_cast<std::int64_t>(header.raft_term()), out);
+}
+
+void AppendMessageField(int field, const auto& message, std::string& out) {
+  ByteCounter size;
+  WriteFields(message, size);
+  AppendEncoded(out, 1 + kMaxVarintBytes + size.bytes, [&](BufferEncoder encoder) {
+    encoder.U8(BytesTag(field));
+    encoder.Varint(size.bytes);
+    WriteFields(message, encoder);
+    return encoder;
+  });
 }
 
 // With room for the head and the tail of a response.
@@ -54,22 +73,11 @@ std::size_t MaxBytesOf(const history::ReadPage& page) {
 void AppendHead(const Rpc& rpc, std::int64_t revision, std::string& out) {
   pb::ResponseHeader header;
   FillHeader(rpc, revision, header);
-  out.push_back(BytesTag(pb::RangeResponse::kHeaderFieldNumber));
-  Encoder(out).Varint(header.ByteSizeLong());
-  const std::size_t begin = out.size();
-  out.append(static_cast<std::size_t>(header.GetCachedSize()), '\0');
-  header.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(out.data() + begin));
+  AppendMessageField(pb::RangeResponse::kHeaderFieldNumber, header, out);
 }
 
 void AppendRow(const history::KeyValueView& row, std::string& out) {
-  ByteCounter size;
-  WriteRow(row, size);
-  AppendEncoded(out, 1 + kMaxVarintBytes + size.bytes, [&](BufferEncoder encoder) {
-    encoder.U8(BytesTag(pb::RangeResponse::kKvsFieldNumber));
-    encoder.Varint(size.bytes);
-    WriteRow(row, encoder);
-    return encoder;
-  });
+  AppendMessageField(pb::RangeResponse::kKvsFieldNumber, row, out);
 }
 
 void AppendTail(bool more, std::int64_t count, std::string& out) {
