@@ -56,7 +56,7 @@ run_benches() {
   previous=''
   for word in "$@"; do
     case $previous:$word in
-      --loads:* | --systems:* | --node:* | --released-node:* | --etcd:* | --redis:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
+      --cases:* | --loads:* | --systems:* | --node:* | --released-node:* | --etcd:* | --redis:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
     previous=$word
