@@ -11,11 +11,8 @@ namespace {
 
 constexpr std::size_t kMinChunkBytes = 512;
 constexpr std::size_t kSortedRowBytes = 32;  // of a row in its table
-// Of one table. It bounds how long the first scan of a large layer takes.
-constexpr std::size_t kMaxUnsortedRows = 256 << 10;
-// Many deletes are often followed by a scan, which would have to sort the whole table first.
-constexpr std::size_t kTombstonesBeforeSorting = 8192;
-constexpr std::size_t kRowsSortedPerTombstone = 4;
+// Of one table. It bounds how long a scan or a write spends on sorting, however large the layer is.
+constexpr std::size_t kMaxUnsortedRows = 2048;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
@@ -27,12 +24,6 @@ std::string_view PartitionOf(std::string_view key) {
   const auto kind = static_cast<Table>(table.back());
   if (kind == Table::kChangeIndex) return key.substr(0, table.size() + 1 + sizeof(std::uint64_t));
   return IsHistoryTable(kind) || kind == Table::kLate ? key.substr(0, table.size() + 1) : table;
-}
-
-bool IsLatePartition(std::string_view partition) {
-  return partition.size() > 1 &&
-         partition[partition.size() - 2] == static_cast<char>(Table::kLate) &&
-         TablePrefixOf(partition).size() + 1 == partition.size();
 }
 
 std::size_t SizeOfWrite(const KvRowView& write) {
@@ -192,32 +183,12 @@ void WriteLayer::Table::Add(const PackedRow& row) {
     sorted.emplace_hint(sorted.end(), key, &row);
     return;
   }
-  if (unsorted.size() == kMaxUnsortedRows) {
-    sorted.insert_or_assign(key, &row);
-    return;
-  }
+  if (unsorted.size() == kMaxUnsortedRows) Sorted();
   const std::string_view shared =
       unsorted.empty() ? key : unsorted.front()->key().substr(0, shared_bytes);
   shared_bytes = static_cast<std::size_t>(
       std::mismatch(shared.begin(), shared.end(), key.begin(), key.end()).first - shared.begin());
   unsorted.push_back(&row);
-}
-
-// Requires: superseded rows are marked.
-void WriteLayer::Table::SortSome() {
-  for (std::size_t i = 0; i < kRowsSortedPerTombstone && !unsorted.empty(); ++i) {
-    const PackedRow* const row = unsorted.back();
-    unsorted.pop_back();
-    if (!row->is_superseded) sorted.insert_or_assign(row->key(), row);
-  }
-}
-
-void WriteLayer::OnTombstone(std::string_view table_prefix) {
-  if (++tombstones_ < kTombstonesBeforeSorting) return;
-  last_table_->second.SortSome();  // garbage collection scans the tombstones themselves
-  std::string rows(table_prefix);
-  rows.back() = static_cast<char>(quorate::Table::kRow);
-  if (const auto table = tables_.find(rows); table != tables_.end()) table->second.SortSome();
 }
 
 // The rows are scattered over megabytes, so the comparisons avoid reading them.
@@ -285,20 +256,12 @@ PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow
   }
   PackedRow& row = Append(cached_, write, hash, spare_bytes);
   TableOf(write.key).Add(row);
-  const std::string& partition = last_table_->first;
-  if (write.value && partition.ends_with(static_cast<char>(quorate::Table::kTombstone)) &&
-      partition == TablePrefixOf(write.key))
-    OnTombstone(partition);
-  // The first page of the late list, or a snapshot, would otherwise sort a whole drain's rows at once.
-  if (IsLatePartition(partition)) last_table_->second.SortSome();
   return &row;
 }
 
 // An earlier row of the key is not marked as superseded, so the later one must be sorted after it.
 void WriteLayer::SetUncached(const KvRowView& write) {
-  Table& table = TableOf(write.key);
-  if (table.unsorted.size() == kMaxUnsortedRows) table.Sorted();
-  table.Add(Append(uncached_, write, 0, 0));
+  TableOf(write.key).Add(Append(uncached_, write, 0, 0));
 }
 
 void WriteLayer::Drop(KvDeleteRange range) {
@@ -340,6 +303,15 @@ std::vector<KvRowView> WriteLayer::Rows() const {
   rows.reserve(rows_);
   for (auto& [prefix, table] : tables_) {
     for (const auto& [key, row] : table.Sorted()) rows.push_back({key, row->value()});
+  }
+  return rows;
+}
+
+std::size_t WriteLayer::UnsortedRows() const {
+  std::size_t rows = 0;
+  for (auto& [prefix, table] : tables_) {
+    const std::lock_guard<std::mutex> lock(table.mutex);
+    rows += table.unsorted.size();
   }
   return rows;
 }

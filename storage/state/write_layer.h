@@ -1,7 +1,7 @@
 // storage/state/write_layer.h — the writes to the state store between two points in time, and scans through such layers.
 //
 // Model: a layer has key ranges that were dropped, and rows that were written after that. Rows are only appended. Those of
-//   a table (keys.h) are sorted when the table is first read in order, which for most tables is when the layer is flushed.
+//   a table (keys.h) are sorted a few thousand at a time, and before the table is read in order.
 // Threads: while one thread changes the layer, no other may use it. Afterwards any number may read it.
 #pragma once
 #include <cstddef>
@@ -42,6 +42,8 @@ class WriteLayer {
   const PackedRow* Find(std::string_view key) const;
   // In key order. Valid until the layer changes.
   std::vector<KvRowView> Rows() const;
+  // How many rows are left for reads to sort.
+  std::size_t UnsortedRows() const;
 
   std::uint32_t number() const { return number_; }
   bool empty() const { return rows_ == 0 && dropped_.empty(); }
@@ -77,7 +79,6 @@ class WriteLayer {
     std::size_t shared_bytes = 0;  // at the start of all keys in `unsorted`
 
     void Add(const PackedRow& row);
-    void SortSome();
     SortedRows& Sorted();
   };
 
@@ -92,14 +93,12 @@ class WriteLayer {
   PackedRow& Append(Chunks& chunks, const KvRowView& write, std::uint32_t hash,
                     std::size_t spare_bytes);
   Table& TableOf(std::string_view key);
-  void OnTombstone(std::string_view table_prefix);
 
   const std::uint32_t number_;
   std::vector<KvDeleteRange> dropped_;
   Chunks cached_;
   Chunks uncached_;
-  std::size_t rows_ = 0;        // ever added
-  std::size_t tombstones_ = 0;  // likewise
+  std::size_t rows_ = 0;  // ever added
   mutable Tables tables_;
   Tables::value_type* last_table_ = nullptr;
 };

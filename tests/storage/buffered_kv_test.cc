@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 
 #include "absl/strings/str_cat.h"
@@ -279,6 +280,20 @@ TEST(BufferedKv, RowsThatAreSortedDuringManyDeletesKeepTheirLastValue) {
     ASSERT_TRUE(kv.Write(batch).ok() && model.Write(batch).ok());
   }
   EXPECT_EQ(kv.Scan("", std::nullopt, kAll)->rows, model.Scan("", std::nullopt, kAll)->rows);
+}
+
+TEST(WriteLayer, LeavesAScanFewRowsToSort) {
+  WriteLayer layer(1);
+  std::size_t most = 0;
+  for (std::uint64_t i = 0; i < 20'000; ++i) {
+    const std::string key = TablePrefix(kSpace, Table::kRow) + NumberedKey(i * 7919 % 20'000);
+    layer.Set({key, "value"}, HashOfKey(key), nullptr);
+    most = std::max(most, layer.UnsortedRows());
+  }
+  EXPECT_EQ(most, 2048U);
+  const std::vector<KvRowView> rows = layer.Rows();
+  EXPECT_EQ(rows.size(), 20'000U);
+  EXPECT_TRUE(std::ranges::is_sorted(rows, {}, &KvRowView::key));
 }
 
 class ColdCache : public testing::Test {
