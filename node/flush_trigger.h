@@ -3,7 +3,7 @@
 // Model: deletions take little room in the buffer, but free no disk space until they are flushed. A flush is due after
 //   many deletes, a dropped namespace or a large fall in the stored bytes: once the deleting pauses, or after
 //   `kMaxDelay`. It is also due after many pinned views, because each adds a layer that reads have to search.
-//   Writes to a few hot keys never fill the buffer, but a restart repeats them all, so the time spent on them is limited too.
+//   Writes to a few hot keys never fill the buffer, but a restart repeats them all, so their rows and bytes are limited too.
 // Threads: one.
 #pragma once
 #include <algorithm>
@@ -30,17 +30,25 @@ inline LiveBytes LiveBytesOf(const Host& host) {
   return bytes;
 }
 
+// Since the boot. A batch writes a row once however often it changes it, so the log entries count too.
+struct AppliedWork {
+  std::uint64_t rows = 0;  // written to the state store
+  std::uint64_t row_bytes = 0;
+  std::uint64_t entry_bytes = 0;
+};
+
 class FlushTrigger {
  public:
   MonoTime NextTimer() const { return next_; }
 
-  // Work that wrote to the store has taken this long.
-  void OnApplied(Duration time) { replay_ = replay_ + time; }
   // A flush has begun, for any reason.
-  void OnFlush() { replay_ = Duration(); }
+  void OnFlush(const AppliedWork& applied) { applied_at_flush_ = applied; }
   // A fuller buffer costs more to flush, and is flushed soon anyway.
-  bool IsReplayLong(std::size_t buffered_bytes) const {
-    return replay_ >= kMaxReplay + kReplayPerMiB * static_cast<std::int64_t>(buffered_bytes >> 20);
+  bool IsReplayLong(const AppliedWork& applied, std::size_t buffered_bytes) const {
+    const std::uint64_t bytes = std::max(applied.row_bytes - applied_at_flush_.row_bytes,
+                                         applied.entry_bytes - applied_at_flush_.entry_bytes);
+    return applied.rows - applied_at_flush_.rows >= kMaxReplayRows + buffered_bytes / 64 ||
+           bytes >= kMaxReplayBytes + 2 * buffered_bytes;
   }
 
   // Whether to flush now.
@@ -69,14 +77,15 @@ class FlushTrigger {
  private:
   static constexpr Duration kInterval = Milliseconds(250);
   static constexpr Duration kMaxDelay = Seconds(8);
-  static constexpr Duration kMaxReplay = Milliseconds(750);
-  static constexpr Duration kReplayPerMiB = Milliseconds(20);
+  // Each takes about a second to replay.
+  static constexpr std::uint64_t kMaxReplayRows = 500'000;
+  static constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{64} << 20;
   static constexpr std::uint64_t kMinDeletes = 4096;
   static constexpr std::uint64_t kMinFreedBytes = std::uint64_t{4} << 20;
   static constexpr std::uint64_t kMaxPins = 32;
 
   MonoTime next_{};
-  Duration replay_;
+  AppliedWork applied_at_flush_;
   MonoTime deadline_ = kNever;
   GapCache::Counts flushed_;      // at the last flush that it asked for
   std::uint64_t peak_bytes_ = 0;  // since then

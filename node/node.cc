@@ -343,7 +343,7 @@ void Node::Turn() {
     flusher_.Request();
   if (flusher_.StartIfDue()) {
     history_flush_trigger_.OnFlush();
-    flush_trigger_.OnFlush();
+    flush_trigger_.OnFlush(AppliedSoFar());
   }
   peers_.Flush();
   AnswerClients();
@@ -476,7 +476,7 @@ void Node::TakeFromStores() {
   reads_.Advance();
   if (flush_trigger_.NextTimer() <= now_.mono) {
     if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_)) ||
-        flush_trigger_.IsReplayLong(stores_.map_gaps->unsynced_bytes()))
+        flush_trigger_.IsReplayLong(AppliedSoFar(), stores_.map_gaps->unsynced_bytes()))
       flusher_.Request();
     LookAtStateStore();
   }
@@ -484,6 +484,12 @@ void Node::TakeFromStores() {
   FollowLogRepair();
   for (const Input& input : log_.Poll()) Feed(input);
   ReportFlushes();
+}
+
+AppliedWork Node::AppliedSoFar() const {
+  const GapCache::Counts& written = stores_.map_gaps->counts();
+  return {
+      .rows = written.rows, .row_bytes = written.bytes, .entry_bytes = monitor_.applied_bytes()};
 }
 
 void Node::ReportFlushes() {
@@ -610,13 +616,9 @@ void Node::AnswerClients() {
 void Node::Work() {
   const MonoTime until = now_.mono + kWorkAtOnce;
   ReportBacklog();
-  MonoTime start = host_.HasWork() ? ReadClocks().mono : now_.mono;
   while (host_.HasWork() && now_.mono < until) {
-    const std::uint64_t batches = stores_.map_gaps->counts().batches;
     host_.RunWork(now_);
     now_ = ReadClocks();
-    if (stores_.map_gaps->counts().batches != batches) flush_trigger_.OnApplied(now_.mono - start);
-    start = now_.mono;
     ReportBacklog();
   }
 }

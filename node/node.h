@@ -88,6 +88,7 @@ class Node {
   void TakeFromStores();
   void LookAtStateStore();
   void UpdateLinks();
+  AppliedWork AppliedSoFar() const;
   void ReportFlushes();
   void TakeFromPeers();
   void OnFrame(FrameReceived frame);

@@ -42,6 +42,10 @@ void Monitor::OnStepped(const Replica& replica) {
       transfers_.OnSent(replica, *send, now_);
     } else if (const auto* const reply = std::get_if<Reply>(&effect)) {
       requests_.OnReply(*reply);
+    } else if (const auto* const apply = std::get_if<Apply>(&effect)) {
+      for (const Entry& entry : apply->entries) applied_bytes_ += CostOf(entry);
+    } else if (const auto* const merge = std::get_if<MergeEntries>(&effect)) {
+      for (const OriginEntry& entry : merge->entries) applied_bytes_ += CostOf(entry);
     }
   }
   if (std::exchange(affects_all_groups_, false)) {

@@ -34,6 +34,8 @@ class Monitor final : public StepWatch {
   const LoopWatch& loop() const { return loop_; }
   const Histogram& log_syncs() const { return log_syncs_; }
   WallTime started_at() const { return started_at_; }
+  // Of the log entries that were handed to the state machines.
+  std::uint64_t applied_bytes() const { return applied_bytes_; }
 
  private:
   void Look(const Replica& replica, const Raft& raft);
@@ -51,6 +53,7 @@ class Monitor final : public StepWatch {
   LoopWatch loop_;
   Histogram log_syncs_;
   WallTime started_at_;
+  std::uint64_t applied_bytes_ = 0;
 };
 
 }  // namespace quorate

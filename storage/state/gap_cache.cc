@@ -140,8 +140,11 @@ absl::Status GapCache::WriteRows(std::span<const KvDeleteRange> ranges,
                                  std::span<const KvRowView> rows) {
   for (const KvDeleteRange& range : ranges) OnRange(range);
   const std::uint64_t deletes = counts_.deletes;
-  for (const KvRowView& row : rows) OnRow(row.key, !row.value);
-  ++counts_.batches;
+  for (const KvRowView& row : rows) {
+    OnRow(row.key, !row.value);
+    counts_.bytes += row.key.size() + row.value.value_or("").size();
+  }
+  counts_.rows += rows.size();
   absl::Status written = kv_.WriteRows(ranges, rows);
   if (written.ok() && counts_.deletes - deletes >= kMinCollectedRows) FindCollectedGap(rows);
   return written;

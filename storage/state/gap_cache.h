@@ -26,7 +26,8 @@ class GapCache final : public Kv {
     std::uint64_t deletes = 0;        // of users' rows
     std::uint64_t range_deletes = 0;  // other than of a history's spans
     std::uint64_t pins = 0;
-    std::uint64_t batches = 0;
+    std::uint64_t rows = 0;   // puts and deletes of `WriteRows`
+    std::uint64_t bytes = 0;  // of their keys and values
   };
 
   // `kv` must outlive the cache, and be written only through it. A scan is slow if it takes at least

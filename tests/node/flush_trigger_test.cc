@@ -61,15 +61,20 @@ TEST_F(Deletions, AHistoryIsFlushedAfterACompactionButNotAtItsRetention) {
   EXPECT_EQ(FlushesIn(Seconds(10)), 1);
 }
 
-TEST(Replay, IsBoundedEvenIfTheBufferStaysEmpty) {
-  FlushTrigger trigger;
-  trigger.OnApplied(Milliseconds(500));
-  EXPECT_FALSE(trigger.IsReplayLong(0));
-  trigger.OnApplied(Milliseconds(500));
-  EXPECT_TRUE(trigger.IsReplayLong(0));
-  EXPECT_FALSE(trigger.IsReplayLong(32 * kMiB));
-  trigger.OnFlush();
-  EXPECT_FALSE(trigger.IsReplayLong(0));
+TEST(Replay, IsBoundedInRowsAndInBytesEvenIfTheBufferStaysEmpty) {
+  const auto times = [](const AppliedWork& work, std::uint64_t factor) {
+    return AppliedWork{work.rows * factor, work.row_bytes * factor, work.entry_bytes * factor};
+  };
+  for (const AppliedWork& work : {AppliedWork{.rows = 300'000}, AppliedWork{.row_bytes = 40 * kMiB},
+                                  AppliedWork{.entry_bytes = 40 * kMiB}}) {
+    FlushTrigger trigger;
+    EXPECT_FALSE(trigger.IsReplayLong(work, 0));
+    EXPECT_TRUE(trigger.IsReplayLong(times(work, 2), 0));
+    EXPECT_FALSE(trigger.IsReplayLong(times(work, 2), 32 * kMiB));
+    trigger.OnFlush(times(work, 2));
+    EXPECT_FALSE(trigger.IsReplayLong(times(work, 3), 0));
+    EXPECT_TRUE(trigger.IsReplayLong(times(work, 4), 0));
+  }
 }
 
 }  // namespace
