@@ -9,6 +9,10 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMinCollectedRows = 128;
+// So many collected rows may lie behind one that is still there. It bounds the rows that the search for a gap steps over.
+constexpr std::size_t kMaxUncoveredRows = 8192;
+// Each costs a scan, which is in vain once the rows of the gap are compacted.
+constexpr std::size_t kMaxGapsBetweenRows = 8;
 
 bool IsKeyOfTable(std::string_view key, Table table) {
   return TablePrefixOf(key).ends_with(static_cast<char>(table));
@@ -25,13 +29,37 @@ GapCache::Gaps::iterator GapCache::Containing(std::string_view key) const {
 
 absl::StatusOr<KvPage> GapCache::Scan(std::string_view from, std::optional<std::string_view> to,
                                       KvLimit limit) const {
-  if (to && Containing(from) == gaps_.end()) {
-    if (const std::string_view stop = FirstStop(from, *to); stop != *to) {
-      absl::StatusOr<KvPage> before = kv_.Scan(from, stop, limit);
-      if (!before.ok() || before->more) return before;
-      if (before->rows.empty()) Remember(std::string(from), std::string(stop));
+  if (!to || gaps_.empty()) return ScanPastGap(from, to, limit);
+  KvPage page;
+  std::size_t bytes = 0;
+  std::string start(from);
+  for (std::size_t parts = 0;;) {
+    const std::string stop(parts < kMaxGapsBetweenRows ? FirstStop(start, *to) : *to);
+    const bool is_full = page.rows.size() == limit.rows || (bytes > 0 && bytes >= limit.bytes);
+    const KvLimit rest =
+        is_full ? KvLimit{1, 1} : KvLimit{limit.rows - page.rows.size(), limit.bytes - bytes};
+    absl::StatusOr<KvPage> part = ScanPastGap(start, stop, rest);
+    if (!part.ok() || (page.rows.empty() && (stop == *to || part->more))) return part;
+    if (part->rows.empty()) {
+      if (stop != *to) Remember(start, stop);
+    } else if (is_full) {
+      page.more = true;
+    } else {
+      ++parts;
+      page.more = part->more;
+      for (KvRow& row : part->rows) {
+        bytes += row.key.size() + row.value.size();
+        page.rows.push_back(std::move(row));
+      }
     }
+    if (page.more || stop == *to) return page;
+    start = stop;
   }
+}
+
+absl::StatusOr<KvPage> GapCache::ScanPastGap(std::string_view from,
+                                             std::optional<std::string_view> to,
+                                             KvLimit limit) const {
   const auto gap = Containing(from);
   const bool is_known = gap != gaps_.end();
   if (is_known) {
@@ -64,7 +92,28 @@ std::string_view GapCache::FirstStop(std::string_view from, std::string_view to)
              : to;
 }
 
-// A queue is collected in key order. Other batches overlap each other, and are not scanned, so a scan here steps over few rows.
+// A queue is collected roughly in key order. Rows that are deleted in no order soon push the frontier past nearly all of them.
+void GapCache::Collection::Add(std::string_view first, std::string end, std::size_t rows) {
+  const bool is_another_queue = end <= frontier && last_end <= first;
+  if (is_another_queue || TablePrefixOf(frontier) != TablePrefixOf(first)) {
+    frontier = first;
+    batches.clear();
+  }
+  std::erase_if(batches, [this](const Batch& batch) { return batch.end <= frontier; });
+  std::size_t uncovered = 0;
+  for (const Batch& batch : batches) uncovered += batch.rows;
+  for (; uncovered > kMaxUncoveredRows; batches.erase(batches.begin())) {
+    uncovered -= batches.front().rows;
+    frontier = std::max(frontier, batches.front().end);
+  }
+  last_end = end;
+  batches.push_back({std::move(end), rows});
+}
+
+std::string GapCache::Collection::End() const {
+  return std::ranges::max_element(batches, {}, &Batch::end)->end;
+}
+
 void GapCache::FindCollectedGap(std::span<const KvRowView> rows) {
   std::size_t tombstones = 0;
   std::string_view first;
@@ -77,12 +126,13 @@ void GapCache::FindCollectedGap(std::span<const KvRowView> rows) {
     last = std::max(last, row.key);
   }
   if (tombstones < kMinCollectedRows || first.empty()) return;
-  const std::string previous_end = std::exchange(collected_to_, std::string(last) + '\0');
-  const bool continues = TablePrefixOf(previous_end) == TablePrefixOf(first);
-  if (continues && first < previous_end) return;
-  const std::string from(continues ? std::string_view(previous_end) : first);
-  const absl::StatusOr<KvPage> page = kv_.Scan(from, collected_to_, {.rows = 1, .bytes = 1});
-  if (page.ok() && page->rows.empty()) Remember(from, collected_to_, /*is_collected=*/true);
+  collection_.Add(first, std::string(last) + '\0', tombstones);
+  const std::string end = collection_.End();
+  if (end <= collection_.frontier) return;
+  absl::StatusOr<KvPage> page = kv_.Scan(collection_.frontier, end, {.rows = 1, .bytes = 1});
+  if (!page.ok()) return;
+  const std::string& gap_end = page->rows.empty() ? end : page->rows.front().key;
+  Remember(std::exchange(collection_.frontier, gap_end), gap_end, /*is_collected=*/true);
 }
 
 void GapCache::NoteSlowScan(std::string from) {

@@ -4,6 +4,7 @@
 //   rows again and again. After a slow scan, the *gap* from its start to its first row is remembered. A later scan that
 //   starts in the gap continues at its end, and extends it. The changes that pass through are counted for `FlushTrigger`.
 //   Garbage collection deletes a long backlog at once, so its gaps are found batch by batch, before a scan meets them all.
+//   A scan skips every such gap in its range.
 // Invariants: gaps are disjoint and contain no row: a put shortens the gap that it falls into.
 // Limits: `kMaxGaps`; the least recently used is dropped. Threads: as the store below.
 #pragma once
@@ -13,6 +14,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "engine/base/time.h"
 #include "storage/kv.h"
@@ -80,6 +82,23 @@ class GapCache final : public Kv {
   };
   using Gaps = std::map<std::string, Gap, std::less<>>;  // by their first key
 
+  // How far the search for gaps has followed a garbage collection.
+  struct Collection {
+    struct Batch {
+      std::string end;  // of the keys that it has deleted
+      std::size_t rows = 0;
+    };
+    std::string frontier;        // the next search starts here
+    std::vector<Batch> batches;  // that may have deleted rows behind it; the oldest first
+    std::string last_end;
+
+    void Add(std::string_view first, std::string end, std::size_t rows);
+    std::string End() const;
+  };
+
+  // It skips only a gap that contains `from`.
+  absl::StatusOr<KvPage> ScanPastGap(std::string_view from, std::optional<std::string_view> to,
+                                     KvLimit limit) const;
   Gaps::iterator Containing(std::string_view key) const;
   void OnRow(std::string_view key, bool is_delete);
   void OnRange(const KvDeleteRange& range);
@@ -93,7 +112,7 @@ class GapCache final : public Kv {
   mutable std::set<std::string, std::less<>> slow_starts_;
   mutable std::uint64_t uses_ = 0;
   mutable Counts counts_;
-  std::string collected_to_;  // the end of the rows that the last collected batch has deleted
+  Collection collection_;
 };
 
 }  // namespace quorate

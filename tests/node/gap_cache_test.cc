@@ -2,7 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <numeric>
 #include <random>
+#include <set>
 #include <string>
 
 #include "storage/keys.h"
@@ -13,7 +16,7 @@ namespace {
 
 constexpr KvLimit kTwoRows{.rows = 2, .bytes = 1000};
 
-// Records where scans start.
+// Records where scans start, and how many deleted rows they step over.
 class WatchedKv final : public Kv {
  public:
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
@@ -22,9 +25,18 @@ class WatchedKv final : public Kv {
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override {
     last_from = from;
-    return kv_.Scan(from, to, limit);
+    absl::StatusOr<KvPage> page = kv_.Scan(from, to, limit);
+    const std::string end(page->more ? page->rows.back().key : to.value_or("\xff"));
+    for (auto key = deleted_.lower_bound(last_from); key != deleted_.end() && *key < end; ++key)
+      ++passed;
+    return page;
   }
-  absl::Status Write(KvBatch batch) override { return kv_.Write(std::move(batch)); }
+  absl::Status Write(KvBatch batch) override {
+    for (const KvChange& change : batch) {
+      if (const auto* const erase = std::get_if<KvDelete>(&change)) deleted_.insert(erase->key);
+    }
+    return kv_.Write(std::move(batch));
+  }
   absl::Status Sync() override { return kv_.Sync(); }
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
                                                 std::optional<std::string_view> to) const override {
@@ -32,8 +44,10 @@ class WatchedKv final : public Kv {
   }
 
   mutable std::string last_from;
+  mutable std::size_t passed = 0;
 
  private:
+  std::set<std::string> deleted_;
   MemKv kv_;
 };
 
@@ -71,7 +85,87 @@ TEST(GapCache, TheFirstScanAfterACollectionSkipsItsRows) {
       ASSERT_TRUE(cache.WriteRows({}, batch).ok());
     }
     EXPECT_EQ(cache.Scan(rows + "q:", rows + "q;", kTwoRows).value().rows.at(0).key, rows + live);
-    EXPECT_EQ(kv.last_from > rows + KeyOf(999), live == "q:z");
+    EXPECT_EQ(kv.last_from > rows + KeyOf(999), live == "q:z" || live == "q:0");
+  }
+}
+
+class CollectedQueue : public testing::Test {
+ protected:
+  static constexpr std::size_t kItems = 40'000;
+  static constexpr std::size_t kBatch = 1000;
+  static constexpr std::size_t kFewRows = 11 * kBatch;
+
+  // In batches, with the items shuffled within each `window`. Returns the most deleted rows that a batch has stepped over.
+  std::size_t Collect(std::size_t window) {
+    std::vector<std::uint64_t> items(kItems);
+    std::iota(items.begin(), items.end(), 0);
+    for (const std::uint64_t item : items)
+      EXPECT_TRUE(cache_.Write({KvPut{rows_ + KeyOf(item), "tombstone"}}).ok());
+    std::mt19937 random(1);
+    for (std::size_t i = 0; i < kItems; ++i)
+      std::swap(items[i], items[i - random() % (i % window + 1)]);
+    std::size_t most = 0;
+    for (std::size_t first = 0; first < kItems; first += kBatch) {
+      std::vector<std::string> keys;
+      for (std::size_t i = first; i < first + kBatch; ++i)
+        keys.insert(keys.end(), {rows_ + KeyOf(items[i]), index_ + KeyOf(items[i])});
+      std::vector<KvRowView> batch;
+      batch.reserve(keys.size());
+      for (const std::string& key : keys) batch.push_back({key, std::nullopt});
+      EXPECT_TRUE(cache_.WriteRows({}, batch).ok());
+      most = std::max(most, std::exchange(kv_.passed, 0));
+    }
+    return most;
+  }
+  std::vector<KvRow> Head() { return cache_.Scan(rows_ + "q:", rows_ + "q;", kTwoRows)->rows; }
+
+  const std::string rows_ = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
+  const std::string index_ = TablePrefix({GroupId(1), Generation(0)}, Table::kTombstone);
+  WatchedKv kv_;
+  GapCache cache_{kv_, [] { return MonoTime(); }};
+};
+
+TEST_F(CollectedQueue, ItsHeadIsCheapAlthoughItsConsumersFinishOutOfOrder) {
+  EXPECT_LE(Collect(3500), kFewRows);
+  EXPECT_TRUE(Head().empty());
+  EXPECT_LE(kv_.passed, kBatch);
+}
+
+TEST_F(CollectedQueue, ItsHeadIsCheapAlthoughAnItemStays) {
+  const std::vector<KvRow> left = {{rows_ + KeyOf(5500) + ".", "job"}, {rows_ + "q:z", "job"}};
+  for (const KvRow& row : left) ASSERT_TRUE(cache_.Write({KvPut{row.key, row.value}}).ok());
+  EXPECT_LE(Collect(1), kFewRows);
+  EXPECT_EQ(Head(), left);
+  EXPECT_LE(kv_.passed, kBatch);
+}
+
+TEST_F(CollectedQueue, ACollectionInNoOrderStepsOverFewRows) {
+  EXPECT_LE(Collect(kItems), kFewRows);
+}
+
+TEST(GapCache, ScansAcrossCollectedGapsReturnWhatTheStoreHolds) {
+  const std::string rows = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
+  const std::string index = TablePrefix({GroupId(1), Generation(0)}, Table::kTombstone);
+  MemKv kv;
+  GapCache cache(kv, [] { return MonoTime(); });
+  std::mt19937 random(1);
+  const auto any_key = [&] { return rows + KeyOf(random() % 300); };
+  for (int step = 0; step < 2000; ++step) {
+    std::vector<std::string> keys(128, index);
+    const std::uint64_t first = random() % 300;
+    for (std::uint64_t i = 0; i < 128; ++i) keys.push_back(rows + KeyOf(first + i % 10));
+    std::vector<KvRowView> batch;
+    batch.reserve(keys.size());
+    for (const std::string& key : keys) batch.push_back({key, std::nullopt});
+    ASSERT_TRUE(cache.WriteRows({}, batch).ok());
+    ASSERT_TRUE(cache.Write({KvPut{any_key(), "v"}, KvPut{any_key(), "v"}}).ok());
+    const std::string from = any_key();
+    const std::string to = any_key();
+    const KvLimit limit{1 + random() % 30, 1 + random() % 600};
+    const KvPage page = cache.Scan(from, to, limit).value();
+    const KvPage expected = kv.Scan(from, to, limit).value();
+    ASSERT_EQ(page.rows, expected.rows) << step;
+    ASSERT_EQ(page.more, expected.more) << step;
   }
 }
 
