@@ -9,13 +9,20 @@
 namespace quorate::history {
 namespace {
 
-std::vector<std::string> AttachedKeys(const StagedTable& table, std::int64_t lease) {
+struct Attachment {
+  std::string row_key;
+  std::uint64_t digest = 0;
+
+  std::string_view key() const { return std::string_view(row_key).substr(kNumberedKeyBytes); }
+};
+
+std::vector<Attachment> AttachmentsOf(const StagedTable& table, std::int64_t lease) {
   const auto number = static_cast<std::uint64_t>(lease);
   TableCursor cursor(table, lease == -1 ? "l" : NumberedKey('k', number + 1));
-  std::vector<std::string> keys;
+  std::vector<Attachment> attachments;
   for (bool has_row = cursor.Seek(NumberedKey('k', number)); has_row; has_row = cursor.Next())
-    keys.emplace_back(cursor.key().substr(kNumberedKeyBytes));
-  return keys;
+    attachments.push_back({std::string(cursor.key()), DigestOfRow(cursor.key(), cursor.value())});
+  return attachments;
 }
 
 // A write in an eventual era replaces the row, and leaves its attachment behind.
@@ -71,13 +78,18 @@ Status Leases::Run(const Revoke& revoke, StepResult& result) {
   table_.Set(NumberedKey('s', lease->serial), std::nullopt, state_);
   --state_.leases;
   RowOverlay& rows = recorder_.rows();
-  for (std::string& attached : AttachedKeys(table_, revoke.lease)) {
-    table_.Set(AttachmentKey(revoke.lease, attached), std::nullopt, state_);
-    if (!StillHasLease(View(rows, table_), attached, revoke.lease)) continue;
-    const std::string& key = keys_.emplace_back(std::move(attached));
+  std::vector<std::string_view> keys;
+  for (Attachment& attachment : AttachmentsOf(table_, revoke.lease)) {
+    keys.push_back(keys_.emplace_back(attachment.key()));
+    table_.Remove(std::move(attachment.row_key), attachment.digest, state_);
+  }
+  rows.Reserve(keys.size());
+  rows.PrefetchKeys(keys, ReadNeed::kValue);
+  for (const std::string_view key : keys) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
     table_.Fail(slot.status());
     if (!slot.ok()) break;
+    if (!StillHasLease(View(rows, table_), key, revoke.lease)) continue;
     rows.Delete(key, **slot);
     ++result.number;
   }
@@ -118,9 +130,9 @@ Status Inspect(const InspectLease& inspect, const RowOverlay& rows, const Staged
   result.ttl_ms = lease->ttl_ms;
   result.number = static_cast<std::int64_t>(lease->renewed_ms);
   if (!inspect.with_keys) return Status::kOk;
-  for (std::string& key : AttachedKeys(table, inspect.lease)) {
-    if (StillHasLease(View(rows, table), key, inspect.lease))
-      result.rows.push_back({std::move(key)});
+  for (const Attachment& attachment : AttachmentsOf(table, inspect.lease)) {
+    if (StillHasLease(View(rows, table), attachment.key(), inspect.lease))
+      result.rows.push_back({std::string(attachment.key())});
   }
   return Status::kOk;
 }

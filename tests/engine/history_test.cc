@@ -118,6 +118,17 @@ TEST_F(History, TheLargestLeaseIdsKeepTheirKeysApart) {
   EXPECT_EQ(Do(ListLeases{}).leases, std::vector<std::int64_t>{-2});
 }
 
+TEST_F(History, ARevocationLooksUpEachKeyOnce) {
+  constexpr std::size_t kKeys = 100;
+  Do(Configure{});
+  Do(Grant{7, 1'000});
+  for (std::size_t i = 0; i < kKeys; ++i) Do(Write{"key" + std::to_string(i), "v", 7});
+  const std::size_t before = bed_.map.gets;
+  EXPECT_EQ(Do(Revoke{7}).number, kKeys);
+  EXPECT_LE(bed_.map.gets - before, kKeys + 10);
+  bed_.ExpectDigestFromScratch();
+}
+
 TEST_F(History, AValueMayExceedTheLimitByTheAllowance) {
   Do(Configure{});
   std::string value(bed_.limits.max_value_bytes + kExtraValueBytes, 'v');
