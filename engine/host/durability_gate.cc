@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "absl/container/inlined_vector.h"
-
 namespace quorate::host {
 
 // Older replies leave first, so that the namespace status that they carry never moves backwards.
@@ -15,7 +13,7 @@ void DurabilityGate::Add(const Reply& reply) {
 
 void DurabilityGate::Add(GroupId group, PersistSeq after, std::uint64_t load, Work&& work) {
   if (after <= durable_ && work_.empty()) return queue_.PushInOrder(group, load, std::move(work));
-  work_.push_back({group, after, load, std::move(work)});
+  work_.Add({group, after, load, std::move(work)});
 }
 
 void DurabilityGate::Release() {
@@ -25,11 +23,10 @@ void DurabilityGate::Release() {
 }
 
 void DurabilityGate::ReleaseWork() {
-  absl::InlinedVector<GroupId, 8> waiting;
-  std::erase_if(work_, [&](HeldWork& held) {
-    if (std::find(waiting.begin(), waiting.end(), held.group) != waiting.end()) return false;
+  work_.Release(durable_, [&](HeldWork& held, auto& waiting) {
+    if (waiting.contains(held.group)) return false;
     if (held.after > durable_) {
-      waiting.push_back(held.group);
+      waiting.insert(held.group);
       return false;
     }
     queue_.PushInOrder(held.group, held.load, std::move(held.work));
@@ -47,7 +44,7 @@ void DurabilityGate::ReleaseReplies() {
 
 void DurabilityGate::Abort() {
   outbox_.Clear();
-  work_.clear();
+  work_.Clear();
   // The reason for a refusal and the namespace status depend on the lost write as much as a result does.
   for (const Reply& reply : replies_) {
     const bool refused = reply.outcome.kind == OutcomeKind::kNotApplied;

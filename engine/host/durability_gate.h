@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <deque>
 
+#include "engine/host/held_effects.h"
 #include "engine/host/peer_outbox.h"
 #include "engine/host/work_queue.h"
 #include "engine/ports.h"
@@ -56,7 +57,7 @@ class DurabilityGate {
   PersistSeq durable_;
   PeerOutbox outbox_;
   std::deque<Reply> replies_;
-  std::deque<HeldWork> work_;
+  HeldEffects<HeldWork, GroupId> work_;
 };
 
 }  // namespace quorate::host

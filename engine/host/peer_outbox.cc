@@ -1,14 +1,12 @@
 #include "engine/host/peer_outbox.h"
 
-#include <algorithm>
-#include <tuple>
 #include <utility>
 
 namespace quorate {
 
 void PeerOutbox::Add(const Send& send, PersistSeq durable) {
   if (send.after <= durable && held_.empty()) return AddToFrame(send);
-  held_.push_back(send);
+  held_.Add(send);
 }
 
 // Lets go of what has become durable. Something that still waits holds back only what follows it to the same
@@ -16,21 +14,20 @@ void PeerOutbox::Add(const Send& send, PersistSeq durable) {
 // their items stands for itself, and what a group says in them never rests on less than what it said before.
 void PeerOutbox::Release(PersistSeq durable) {
   if (held_.empty()) return;
-  absl::InlinedVector<std::tuple<NodeId, GroupId, bool>, 8> blocked;
-  std::erase_if(held_, [&](const Send& send) {
+  held_.Release(durable, [&](const Send& send, auto& blocked) {
     // What replicas of an era tell each other is no business of the group's log, and takes none of its time.
     const bool of_the_log = !std::holds_alternative<EraGossip>(send.message.message);
-    const std::tuple key{send.to, send.message.group, of_the_log};
+    const Lane key{send.to, send.message.group, of_the_log};
     // A client's request promises nothing, so it need not wait for the sync that an acknowledgement waits for.
     const bool ordered = send.message.group != kEveryGroup &&
                          !std::holds_alternative<Forward>(send.message.message) &&
                          !std::holds_alternative<ReadIndexRequest>(send.message.message);
-    const bool behind = ordered && std::find(blocked.begin(), blocked.end(), key) != blocked.end();
+    const bool behind = ordered && blocked.contains(key);
     if (!behind && send.after <= durable) {
       AddToFrame(send);
       return true;
     }
-    if (ordered && !behind) blocked.push_back(key);
+    if (ordered && !behind) blocked.insert(key);
     return false;
   });
 }
@@ -55,7 +52,7 @@ void PeerOutbox::Flush(WirePort& wire) {
 }
 
 void PeerOutbox::Clear() {
-  held_.clear();
+  held_.Clear();
   frames_.clear();
 }
 

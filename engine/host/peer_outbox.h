@@ -4,9 +4,10 @@
 // Invariants: order is kept within (receiver, group), except for heartbeats and clients' requests.
 #pragma once
 #include <cstddef>
-#include <deque>
+#include <tuple>
 #include <vector>
 
+#include "engine/host/held_effects.h"
 #include "engine/ports.h"
 
 namespace quorate {
@@ -23,6 +24,7 @@ class PeerOutbox {
   std::size_t held() const { return held_.size(); }
 
  private:
+  using Lane = std::tuple<NodeId, GroupId, bool>;
   struct PendingFrame {
     PersistSeq after;
     Outgoing frame;
@@ -30,7 +32,7 @@ class PeerOutbox {
 
   void AddToFrame(const Send& send);
 
-  std::deque<Send> held_;
+  HeldEffects<Send, Lane> held_;
   std::vector<PendingFrame> frames_;
 };
 

@@ -62,6 +62,40 @@ TEST_F(HostGate, EachEffectWaitsForItsOwnWriteAndNoLonger) {
   EXPECT_EQ(gate.durable(), PersistSeq(2));
 }
 
+TEST(HeldEffects, EachIsExaminedOncePerDurableWrite) {
+  HeldEffects<int, int> held;
+  int examined = 0;
+  const auto release = [&](std::uint64_t durable) {
+    held.Release(PersistSeq(durable), [&](int /*effect*/, auto& /*blocked*/) {
+      ++examined;
+      return durable == 2;
+    });
+  };
+  for (int effect = 0; effect < 100; ++effect) {
+    held.Add(effect);
+    release(0);
+  }
+  EXPECT_EQ(std::exchange(examined, 0), 100);
+  release(1);
+  release(1);
+  EXPECT_EQ(std::exchange(examined, 0), 100);
+  release(2);
+  EXPECT_TRUE(held.empty());
+}
+
+TEST_F(HostGate, ALaneStaysBlockedAcrossSteps) {
+  AddWork(1, PersistSeq(1));
+  AddMessage(1, PersistSeq(1));
+  Sync(0);
+  AddWork(2, PersistSeq());
+  AddMessage(2, PersistSeq());
+  Sync(0);
+  EXPECT_EQ(gate.held_work() + gate.held_sends(), 4U);
+  Sync(1);
+  EXPECT_EQ(PopReady(queue), (Numbers{1, 2}));
+  EXPECT_EQ(gate.held_sends(), 0U);
+}
+
 TEST_F(HostGate, HeldWorkDelaysOnlyItsGroup) {
   AddWork(1, PersistSeq(1));
   AddWork(2, PersistSeq());
