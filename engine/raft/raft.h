@@ -157,6 +157,16 @@ enum class StateFault : std::uint8_t {
   kDiverged,  // a majority has a different state at the same index
 };
 
+// Consecutive committed entries from the disk.
+struct ReadEntries {
+  Index first = {};
+  EntryList entries = {};
+
+  bool Has(Index at) const { return first <= at && at < first + Count(entries.size()); }
+  const Entry& At(Index at) const { return entries[at.value() - first.value()]; }
+  friend bool operator==(const ReadEntries&, const ReadEntries&) = default;
+};
+
 class Raft {
  public:
   Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered);
@@ -502,6 +512,7 @@ class Raft {
   std::size_t deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;           // entries to be applied are being read; 0 = none
+  ReadEntries read_ahead_;           // of that read, which is applied in several batches
   bool compacting_ = false;          // a flush was asked for, to drop the log's prefix behind it
   std::optional<LogLimit> limit_;    // for the next compaction
   bool quorum_lacks_space_ = false;  // as the leader has said

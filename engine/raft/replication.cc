@@ -374,7 +374,8 @@ void Raft::OnLogRead(StepContext& context, const LogRead& read) {
   if (read.id == apply_read_) {
     apply_read_ = PortRequest();
     if (current && read.first == Next(applied_.index) && applying_ == applied_.index) {
-      EmitApplyOf(context, read.entries);
+      read_ahead_ = {read.first, read.entries};
+      EmitApply(context);
     }
   }
   if (!leads()) return;
@@ -464,7 +465,9 @@ void Raft::EmitApply(StepContext& context) {
   if (incoming_ && incoming_->phase == InstallPhase::kSwitching) return;
   const Index first = Next(applied_.index);
   const Index last = std::min(commit_, applied_.index + Count(context.options.max_apply_entries));
-  if (!log_.IsCached(first)) {
+  const bool is_cached = log_.IsCached(first);
+  if (is_cached || !read_ahead_.Has(first)) read_ahead_ = {};
+  if (!is_cached && read_ahead_.entries.empty()) {
     if (apply_read_ != PortRequest()) return;
     apply_read_ = NewPortRequest(context);
     context.out.Emit(ReadLog{.id = apply_read_,
@@ -474,23 +477,23 @@ void Raft::EmitApply(StepContext& context) {
                              .max_bytes = context.options.max_apply_bytes});
     return;
   }
+  std::size_t max_bytes =
+      std::min(context.options.max_apply_bytes, context.options.max_apply_batch_bytes);
+  // A returning node catches up, and each delete also writes a marker.
+  if (late().is_open()) max_bytes = std::min(max_bytes, context.options.max_open_era_apply_bytes);
   EntryList entries;
   std::size_t bytes = 0;
-  for (Index at = first; at <= last; at = Next(at)) {
-    const Entry& entry = log_.At(at);
+  for (Index at = first; at <= last && (is_cached || read_ahead_.Has(at)); at = Next(at)) {
+    const Entry& entry = is_cached ? log_.At(at) : read_ahead_.At(at);
     bytes += CostOf(entry);
-    if (!entries.empty() && bytes > context.options.max_apply_bytes) break;
-    // A returning node catches up, and each delete also writes a marker. Reads of the log have no such limit, because each
-    // of those waits for a sync.
-    if (!entries.empty() && bytes > context.options.max_open_era_apply_bytes && late().is_open())
-      break;
+    if (!entries.empty() && bytes > max_bytes) break;
     entries.push_back(entry);
   }
   EmitApplyOf(context, std::move(entries));
+  if (!read_ahead_.Has(Next(applying_))) read_ahead_ = {};
 }
 
 void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
-  if (needs_state_) return;  // it was given up while the entries were being read
   const Index first = Next(applied_.index);
   INVARIANT(applied_.index + Count(entries.size()) <= commit_);
   // Every replica ends a batch at these indexes, so all know their digest there.

@@ -478,6 +478,7 @@ void Raft::InstallState(StepContext& context) {
   });
   SetCommit(std::max(commit_, entry.index));
   apply_read_ = PortRequest();
+  read_ahead_ = {};
   const bool replayed = replays();
   waits_ = allowed_ = Index();
   stands_for(maybe_switch_);
