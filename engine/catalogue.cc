@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <utility>
 
 #include "engine/base/match.h"
@@ -476,6 +477,7 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   catalogue.next_number_ = GroupId(decoder.U32());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
   if (count > kDefaultKvLimits.max_namespaces) return malformed;
+  std::set<std::string_view> names;
   for (std::uint64_t i = 0; i < count; ++i) {
     const GroupId number(decoder.U32());
     NamespaceInfo info;
@@ -489,8 +491,9 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
     info.configuration = *std::move(configuration);
     auto& namespaces = catalogue.namespaces_;
     const bool ascends = namespaces.empty() || number > namespaces.rbegin()->first;
-    if (!ascends || catalogue.Find(info.name, nullptr) != nullptr) return malformed;
-    namespaces.emplace_hint(namespaces.end(), number, std::move(info));
+    if (!ascends) return malformed;
+    const auto added = namespaces.emplace_hint(namespaces.end(), number, std::move(info));
+    if (!names.insert(added->second.name).second) return malformed;
   }
   const std::uint64_t origins = decoder.CountOf(kLeastBytes);
   for (std::uint64_t i = 0; i < origins && decoder.ok(); ++i) {

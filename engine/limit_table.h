@@ -19,6 +19,7 @@
   LIMIT(digest_checkpoint_every, 256, 2, 32, "Entries between the indexes at which every replica reports its digest.") \
   LIMIT(max_digest_samples, 16, 2, 4, "Digests that a replica keeps of each member.") \
   LIMIT(max_past_boots, 64, 1, 3, "Past boots whose watermarks a node keeps.") \
+  LIMIT(groups_at_once, 64, 1, 2, "Groups that one step creates, whose timers it fires, or whose members it changes.") \
   LIMIT(max_transfers_per_round, 128, 1, 2, "Maximum leadership transfers in one round of rebalancing, per mode.") \
   LIMIT(max_failure_doublings, 5, 1, 2, "How often rebalancing doubles its pause for a peer that fails as a leader.") \
   LIMIT(max_sync_samples, 8, 3, 4, "Sync times from which a node judges its disk.") \

@@ -54,6 +54,10 @@ const Effects& Replica::Start(Now now) {
     groups_.Touch(id);
   }
   modes_.eras().StartAll(context);
+  // The last boot may have ended between a snapshot of the catalogue and its last group. No replay would create that.
+  if (const Raft& system = groups_.at(kSystemGroup);
+      system_.replays() && system.applied() == system.log().last().index)
+    CreateMissingGroups(context);
   if (has_unreadable_entries_) log_repair_.VerifyAll({context, modes_.eras()});
   Settle(context);
   return EndStep();
@@ -68,6 +72,9 @@ const Effects& Replica::Step(Now now, const Input& input) {
   StepContext step = StepAt(now);
   ReplicaContext context = ContextOf(step);
   Dispatch(context, input);
+  if (create_groups_at_ != kNever && !stopped_ &&
+      (std::holds_alternative<Wakeup>(input) || !MayDeferGroups(step)))
+    CreateMissingGroups(context);
   Settle(context);
   return EndStep();
 }
@@ -80,7 +87,7 @@ MonoTime Replica::NextWakeup() const {
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
                    log_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
                    disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup(),
-                   fallback_.NextWakeup()});
+                   fallback_.NextWakeup(), create_groups_at_});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -476,21 +483,36 @@ void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
   if (membership_.OnCatalogueChanged(catalogue(), context.step.now.mono))
     heartbeats_.WakeUp(context, groups_.Led());
   modes_.eras().FollowOrigins(context);  // before waiting writes are routed again
-  // During the replay, a missing group may be one that a later entry drops. Created again, it would have forgotten its
-  // votes and entries. A new member also waits until its catalogue has an origin for its writes.
-  if (!system_.replays() && catalogue().OriginOf(self(), identity_.incarnation) != OriginId()) {
-    for (const auto& [group, info] : catalogue().namespaces()) {
-      if (groups_.contains(group)) continue;
-      modes_.OnGroupCreated(context, groups_.Create(context.step, group, info));
-      forwarding_.OnLeaderChanged(context, group);
-    }
-  }
+  if (!system_.replays()) CreateMissingGroups(context);
   std::vector<GroupId> dropped;
   for (const auto& [id, raft] : groups_.all()) {
     if (id != kSystemGroup && catalogue().IsGone(id)) dropped.push_back(id);
   }
   for (const GroupId group : dropped) RemoveGroup(context, group);
   forwarding_.OnCatalogueChanged(context);
+}
+
+// The leader judges a change of members by its own groups, and only groups that are created during a recovery take part in it.
+bool Replica::MayDeferGroups(const StepContext& step) const {
+  return !step.is_recovering && !groups_.at(kSystemGroup).leads();
+}
+
+// Requires: no entry is left to replay. Otherwise a missing group may be one that a later entry drops. Created again, it
+// would have forgotten its votes and entries.
+void Replica::CreateMissingGroups(ReplicaContext& context) {
+  create_groups_at_ = kNever;
+  // A new member waits until its catalogue has an origin for its writes.
+  if (catalogue().OriginOf(self(), identity_.incarnation) == OriginId()) return;
+  std::size_t created = 0;
+  for (const auto& [group, info] : catalogue().namespaces()) {
+    if (groups_.contains(group)) continue;
+    if (created++ == options_.groups_at_once && MayDeferGroups(context.step)) {
+      create_groups_at_ = context.step.now.mono;
+      return;
+    }
+    modes_.OnGroupCreated(context, groups_.Create(context.step, group, info));
+    forwarding_.OnLeaderChanged(context, group);
+  }
 }
 
 void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {

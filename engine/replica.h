@@ -168,6 +168,8 @@ class Replica {
 
   void ApplyCatalogue(ReplicaContext& context, const RaftEvents::CatalogueEntries& entries);
   void FollowCatalogue(ReplicaContext& context, Index applied);
+  bool MayDeferGroups(const StepContext& step) const;
+  void CreateMissingGroups(ReplicaContext& context);
   void RemoveGroup(ReplicaContext& context, GroupId group);
 
   void Settle(ReplicaContext& context);
@@ -218,6 +220,7 @@ class Replica {
   StateRebuild state_rebuild_;
   RowServer row_server_;
   bool has_unreadable_entries_ = false;  // at boot
+  MonoTime create_groups_at_ = kNever;   // some of the catalogue's groups are still to be created
 };
 
 }  // namespace quorate

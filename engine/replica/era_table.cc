@@ -271,8 +271,10 @@ void EraTable::OnTimer(ReplicaContext& context) {
   const MonoTime now = context.step.now.mono;
   if (now < wakeup_) return;
   wakeup_ = kNever;
+  timers_.BeginPass(context.step.options.groups_at_once);
   for (auto& [key, slot] : slots_) {
-    if (slot.era.NextWakeup() <= now) {
+    if (slot.era.NextWakeup() <= now && timers_.Admits(key)) {
+      timers_.Count();
       Run(context, slot, [](Era& era, EraContext& in) { era.OnTimer(in); });
     } else {
       wakeup_ = std::min(wakeup_, slot.era.NextWakeup());

@@ -12,6 +12,7 @@
 #include "engine/replica/context.h"
 #include "engine/replica/era_output.h"
 #include "engine/replica/era_slot.h"
+#include "engine/replica/pacer.h"
 
 namespace quorate {
 
@@ -79,6 +80,7 @@ class EraTable {
   ClusterVersion known_version_;
   std::optional<WriterId> own_;  // EraContext::own
   MonoTime wakeup_ = kNever;     // no era's timer is due before
+  Pacer<EraKey> timers_;
 };
 
 }  // namespace quorate

@@ -81,8 +81,10 @@ void GroupSet::FinishTouched(StepContext& step) {
 void GroupSet::OnTimer(StepContext& step) {
   if (step.now.mono < wakeup_) return;
   wakeup_ = kNever;
+  timers_.BeginPass(step.options.groups_at_once);
   for (auto& [id, raft] : groups_) {
-    if (raft.next_wakeup() <= step.now.mono) {
+    if (raft.next_wakeup() <= step.now.mono && timers_.Admits(id)) {
+      timers_.Count();
       Touch(id);
       raft.OnTimer(step);
     }

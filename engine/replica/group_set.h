@@ -3,7 +3,7 @@
 // Model: code that changes a group calls `Touch`. Before the step ends, `FinishTouched` lets each such group send and
 //   apply what became possible. All groups share one flush of the state store.
 // Invariants: the system group always exists. At most one flush is in flight.
-// Time: `NextWakeup` is a lower bound of the groups' timers.
+// Time: `NextWakeup` is a lower bound of the groups' timers. At most `groups_at_once` of them fire in one step.
 #pragma once
 #include <vector>
 
@@ -11,6 +11,7 @@
 #include "engine/catalogue.h"
 #include "engine/raft/raft.h"
 #include "engine/record.h"
+#include "engine/replica/pacer.h"
 
 namespace quorate {
 
@@ -69,6 +70,7 @@ class GroupSet {
   std::vector<GroupId> unfinished_;
   std::set<GroupId> sending_;
   MonoTime wakeup_ = kNever;
+  Pacer<GroupId> timers_;
   PortRequest flush_;  // in flight; 0: none
   bool flush_wanted_ = false;
 };

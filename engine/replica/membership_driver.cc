@@ -172,15 +172,22 @@ bool MembershipDriver::OnCatalogueChanged(const Catalogue& catalogue, MonoTime n
 }
 
 void MembershipDriver::Drive(ReplicaContext& context, const EraTable& eras) {
+  changes_.BeginPass(context.step.options.groups_at_once);
   for (const GroupId group : context.groups.Led()) {
     Raft& raft = context.groups.at(group);
     UpdateDebts(context, raft);
-    if (!HasWantedMembers(context.catalogue, raft)) {
-      DriveGroup(context, eras, raft);
-      context.groups.Touch(group);
-    } else {
+    if (HasWantedMembers(context.catalogue, raft)) {
       handovers_.erase(group);
+      continue;
     }
+    context.groups.Touch(group);
+    if (!changes_.Admits(group)) continue;
+    const auto progress = [&raft] {
+      return std::pair(raft.configuration_index(), raft.leads() && raft.leadership()->transfer);
+    };
+    const auto before = progress();
+    DriveGroup(context, eras, raft);
+    if (progress() != before) changes_.Count();
   }
 }
 
@@ -322,6 +329,8 @@ std::optional<PendingChange> MembershipDriver::Pending(const ReplicaView& view,
                                                        MonoTime now) const {
   const MemberMap& wanted = view.catalogue.members();
   const auto is_available = [&](NodeId node) { return IsAvailable(view, node, now); };
+  const NodeSet wanted_nodes = WantedMembers(view);
+  const bool has_wanted_quorum = IsQuorum(ConfigurationOf(wanted_nodes), is_available);
   std::optional<PendingChange> pending;
   for (const auto& [group, raft] : view.groups.all()) {
     if (HasWantedMembers(view.catalogue, raft)) continue;
@@ -330,9 +339,8 @@ std::optional<PendingChange> MembershipDriver::Pending(const ReplicaView& view,
     const Configuration& present = raft.configuration();
     // A mode switch needs all members.
     const bool needs_all = raft.mode().phase != Phase::kSteady ||
-                           !IsQuorum(present, is_available) ||
-                           !IsQuorum(ConfigurationOf(WantedMembers(view)), is_available);
-    for (const NodeId node : WantedMembers(view)) {
+                           !IsQuorum(present, is_available) || !has_wanted_quorum;
+    for (const NodeId node : wanted_nodes) {
       if (!is_available(node) &&
           ((needs_all && !Contains(raft.mode().absent, node)) || !present.IsVoter(node)))
         Insert(pending->blocked_by, node);

@@ -22,6 +22,7 @@
 
 #include "engine/api/status.h"
 #include "engine/replica/era_table.h"
+#include "engine/replica/pacer.h"
 
 namespace quorate {
 
@@ -32,7 +33,7 @@ class MembershipDriver {
 
   // Returns whether the catalogue's members have changed since the last call.
   bool OnCatalogueChanged(const Catalogue& catalogue, MonoTime now);
-  // Proposes the next change in each group that this node leads. Once per heartbeat.
+  // Proposes the next change in the groups that this node leads, in at most `groups_at_once`. Once per heartbeat.
   void Drive(ReplicaContext& context, const EraTable& eras);
   void Forget(GroupId group) { handovers_.erase(group); }
   // Any node can tell. nullopt: all of its groups have the wanted members.
@@ -60,6 +61,7 @@ class MembershipDriver {
   std::map<GroupId, Handover> handovers_;  // of groups that this node leads
   Index members_at_;                       // the last `Catalogue::members_at` that was seen
   MonoTime seen_at_;
+  Pacer<GroupId> changes_;
 };
 
 }  // namespace quorate

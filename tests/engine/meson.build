@@ -2,6 +2,7 @@
 engine_tests = [
   'alarms_test',
   'availability_test',
+  'bounded_steps_test',
   'budget_test',
   'bytes_test',
   'catalogue_test',

@@ -32,7 +32,7 @@ MUTUAL_INCLUDES = {
 }
 # The parts of engine/replica/, with the stems of their files.
 REPLICA_PARTS = {
-    'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'write_tracker'],
+    'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'pacer', 'write_tracker'],
     'digest': ['digest_exchange', 'digest_tally'],
     'era': ['absence', 'era_output', 'era_slot', 'era_table', 'mode_tracker'],
     'expiry': ['expiry_driver'],
