@@ -51,6 +51,7 @@
   LIMIT(long_read_pages, 2, 1, 1, "Pages of long reads in one event-loop iteration.") \
   LIMIT(watch_pages, 16, 1, 3, "Pages of changes that watches read in one event-loop iteration.") \
   LIMIT(watch_sweep_pages, 3, 1, 2, "Pages that watches read in addition, after a namespace has changed.") \
+  LIMIT(watch_streams_at_once, 256, 1, 2, "Watch streams that get messages, and watches that get progress, in one event-loop iteration.") \
   LIMIT(max_watch_commands, 256, 1, 3, "Maximum pending commands of a watch stream.") \
   LIMIT(leases_at_once, 1024, 1, 3, "Lease timers that are started or checked in one event-loop iteration.") \
   LIMIT(max_batched_operations, 1024, 1, 8, "Maximum operations of the transactions that share a log entry.") \

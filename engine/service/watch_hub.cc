@@ -99,8 +99,14 @@ std::size_t WatchHub::HeldBytes(StreamId id) const {
 }
 
 std::vector<StreamId> WatchHub::TakeReady() {
-  std::vector<StreamId> ready(ready_.begin(), ready_.end());
-  ready_.clear();
+  std::vector<StreamId> ready;
+  auto next = ready_.upper_bound(last_ready_);
+  while (!ready_.empty() && ready.size() < options_.watch_streams_at_once) {
+    if (next == ready_.end()) next = ready_.begin();
+    ready.push_back(*next);
+    next = ready_.erase(next);
+  }
+  last_ready_ = ready_.empty() ? StreamId() : ready.back();
   return ready;
 }
 
@@ -127,7 +133,7 @@ void WatchHub::Advance(const Context& context) {
     for (const auto& [group, watched] : namespaces_) changed_.insert(group);
   }
   const bool is_tick = context.now.mono >= NextWakeup();
-  if (changed_.empty() && runnable_.empty() && !is_tick) return;
+  if (changed_.empty() && runnable_.empty() && !is_tick && !progress_from_) return;
   const KvLimits& kv = context.options.kv;
   const WatchRound fresh{.page = {kv.max_range_rows, kv.max_range_bytes},
                          .pages_left = options_.watch_pages,
@@ -140,6 +146,7 @@ void WatchHub::Advance(const Context& context) {
     Follow(context, group, round);
   }
   if (is_tick) Tick(context, round);
+  if (progress_from_) ReportProgress(round);
   runnable_.insert(round.touched.begin(), round.touched.end());
   round.pages_left = fresh.pages_left;
   round.bytes_left = fresh.bytes_left;
@@ -286,8 +293,10 @@ void WatchHub::EndAll(GroupId group, WatchEnd why, WatchRound& round) {
 void WatchHub::Tick(const Context& context, WatchRound& round) {
   const MonoTime now = context.now.mono;
   tick_at_ = now + std::min(context.options.election_timeout_min, kMaxTickInterval);
-  const bool reports_progress = now >= progress_at_;
-  if (reports_progress) progress_at_ = now + limits_.watch_progress_every;
+  if (now >= progress_at_ && !progress_from_) {
+    progress_at_ = now + limits_.watch_progress_every;
+    progress_from_ = StreamId();
+  }
   for (auto& [group, watched] : namespaces_) {
     changed_.insert(group);
     if (HasLostLeader(context, group)) {
@@ -295,7 +304,6 @@ void WatchHub::Tick(const Context& context, WatchRound& round) {
         if (streams_.at(id).needs_leader) End(streams_.at(id), WatchEnd::kNoLeader, round);
       }
     }
-    if (reports_progress) ReportProgress(watched, round);
     if (watched.streams.empty()) watched.unused_since = std::min(watched.unused_since, now);
   }
   std::erase_if(namespaces_, [now](const auto& one) {
@@ -303,9 +311,17 @@ void WatchHub::Tick(const Context& context, WatchRound& round) {
   });
 }
 
-void WatchHub::ReportProgress(Watched& watched, WatchRound& round) {
-  for (const StreamId id : watched.streams) {
-    WatchStream& stream = streams_.at(id);
+void WatchHub::ReportProgress(WatchRound& round) {
+  auto next = streams_.lower_bound(*std::exchange(progress_from_, std::nullopt));
+  for (std::size_t visited = 0; next != streams_.end(); ++next) {
+    auto& [id, stream] = *next;
+    if (visited >= options_.watch_streams_at_once) {
+      progress_from_ = id;
+      return;
+    }
+    visited += std::max<std::size_t>(stream.watchers.size(), 1);
+    if (stream.watchers.empty()) continue;
+    Watched& watched = namespaces_.at(stream.group);
     for (auto& one : stream.watchers) {
       Watcher& watcher = one.second;
       if (!std::exchange(watcher.was_quiet, true) || !watcher.spec.reports_progress ||

@@ -30,7 +30,7 @@ class WatchHub final : public WatchApi {
   std::size_t HeldBytes(StreamId id) const override;
   std::size_t watch_count() const override;
 
-  // For the driver: streams that have new messages, or have run commands, since the last call.
+  // For the driver: streams that have new messages or have run commands. Beyond `watch_streams_at_once`, they take turns.
   std::vector<StreamId> TakeReady();
 
   // ---- for the service
@@ -38,7 +38,8 @@ class WatchHub final : public WatchApi {
   void OnStateChanged(GroupId group);
   void Advance(const Context& context);
   bool HasWork() const {
-    return !changed_.empty() || !runnable_.empty() || !ready_.empty() || reader_.HasWork();
+    return !changed_.empty() || !runnable_.empty() || !ready_.empty() || reader_.HasWork() ||
+           progress_from_.has_value();
   }
   MonoTime NextWakeup() const {
     return namespaces_.empty() ? kNever : std::min(tick_at_, reader_.NextWakeup());
@@ -65,7 +66,7 @@ class WatchHub final : public WatchApi {
   void EndAll(GroupId group, WatchEnd why, WatchRound& round);
   void Detach(WatchStream& stream);
   void Tick(const Context& context, WatchRound& round);
-  void ReportProgress(Watched& watched, WatchRound& round);
+  void ReportProgress(WatchRound& round);
   void LimitFeeds();
 
   const Options& options_;
@@ -76,12 +77,15 @@ class WatchHub final : public WatchApi {
   std::map<GroupId, Watched> namespaces_;
   StreamId last_stream_;
   StreamId last_run_;
+  StreamId last_ready_;  // of a call of `TakeReady` that has left some
   std::uint64_t feeds_made_ = 0;
   std::set<GroupId> changed_;
   std::set<StreamId> runnable_;
   std::set<StreamId> ready_;
   MonoTime tick_at_;
   MonoTime progress_at_;
+  std::optional<StreamId>
+      progress_from_;  // the streams from this one on are due for progress messages
 };
 
 }  // namespace quorate::service
