@@ -296,7 +296,8 @@ void Node::FollowSuspicion(DamageProof& proof) {
 }
 
 MonoTime Node::NextTimer() const {
-  if (host_.HasWork() || service_.HasWork() || context_.partition || !context_.transfers.empty())
+  if (host_.HasWork() || service_.HasWork() || !peers_.inbox().empty() || context_.partition ||
+      !context_.transfers.empty())
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
@@ -333,7 +334,8 @@ void Node::Turn() {
   TakeFromPeers();
   TakeFromClients();
   reads_.Advance();
-  if (host_.NextWakeup() <= now_.mono) Feed(Wakeup{});
+  // Timers wait for what has been read. They would repeat messages whose replies are here, and start needless elections.
+  if (host_.NextWakeup() <= now_.mono && !peers_.inbox().is_behind()) Feed(Wakeup{});
   // The log syncs and the followers begin while this node's state machines work.
   host_.EndTurn();
   peers_.Flush();
@@ -543,7 +545,9 @@ void Node::UpdateLinks() {
 }
 
 void Node::TakeFromPeers() {
-  for (LinkOutput& output : peers_.TakeOutputs()) {
+  const MonoTime until = now_.mono + kWorkAtOnce;
+  while (!peers_.inbox().empty()) {
+    LinkOutput output = peers_.inbox().Pop();
     std::visit(
         Match{[this](const LinkUp& up) {
                 journal_.Say("peer.up", {{"peer", up.peer.value()}, {"boot", up.boot.value()}});
@@ -564,6 +568,7 @@ void Node::TakeFromPeers() {
               [](const SayHello&) { UNREACHABLE("hellos go out by themselves"); },
               [](const FrameRejected&) { UNREACHABLE("told to the journal"); }},
         output);
+    if (!peers_.inbox().empty() && ReadClocks().mono >= until) return;
   }
 }
 

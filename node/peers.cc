@@ -84,7 +84,7 @@ class Peers::Carrier final : public Waiter {
       return peers_.OnConnected(*this);
     }
     if (ready.to_write && !Flush()) return peers_.Fail(*this, "write to the connection failed");
-    if (!ready.to_read) return;
+    if (!ready.to_read || peers_.inbox_.is_behind()) return;
     const std::size_t most = peer_ == NodeId() ? kHelloBytes : peers_.room_.size();
     const std::optional<std::string_view> got = stream_.Read(std::span(peers_.room_).first(most));
     if (!got)
@@ -510,8 +510,6 @@ void Peers::Send(Outgoing outgoing) {
     carrier->Send(std::move(outgoing));
 }
 
-LinkOutputs Peers::TakeOutputs() { return std::exchange(outputs_, {}); }
-
 // Hellos go out; the host gets the rest.
 void Peers::SortOutputs() {
   for (LinkOutput& output : fresh_) {
@@ -524,7 +522,7 @@ void Peers::SortOutputs() {
       journal_.Say("peer.frame_rejected",
                    {{"peer", rejected->peer.value()}, {"why", NameOf(rejected->reason)}});
     } else {
-      outputs_.push_back(std::move(output));
+      inbox_.Push(std::move(output));
     }
   }
   fresh_.clear();

@@ -19,6 +19,7 @@
 #include "net/peer/link_table.h"
 #include "node/dial_plan.h"
 #include "node/journal.h"
+#include "node/peer_inbox.h"
 #include "node/poller.h"
 #include "node/resolver.h"
 
@@ -68,8 +69,9 @@ class Peers final : public WirePort, private Waiter {
   std::optional<Lives> TakeLives() { return links_.TakeLives(now_.mono); }
 
   void Send(Outgoing frame) override;
-  // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived, OldDisk.
-  LinkOutputs TakeOutputs();
+  // What the links have to tell the host: LinkUp, LinkDown, FrameReceived, OldDisk.
+  PeerInbox& inbox() { return inbox_; }
+  const PeerInbox& inbox() const { return inbox_; }
   // Sends what has come together in this turn.
   void Flush();
 
@@ -127,7 +129,7 @@ class Peers final : public WirePort, private Waiter {
   std::list<std::unique_ptr<Carrier>> carriers_;
   std::vector<std::unique_ptr<Carrier>> dropped_;  // one of them may be at work still
   LinkOutputs fresh_;
-  LinkOutputs outputs_;
+  PeerInbox inbox_;
   std::vector<char> room_;
   std::uint64_t lost_frames_ = 0;
   MonoTime strangers_told_at_;  // the last time that the journal heard of one

@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'collections_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'login_namespace_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
+node_tests = ['admin_test', 'collections_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'history_flush_trigger_test', 'info_test', 'journal_test', 'login_namespace_test', 'map_flusher_test', 'pacing_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'used_tokens_test', 'users_test']
 
 sources = ['lock_schedules_test.cc']
 foreach name : node_tests
