@@ -289,6 +289,7 @@ sim_batches = {
     'cli/outputs.cc',
     'cli/overview.cc',
     'cli/pool.cc',
+    'cli/process_access.cc',
     'cli/process_clock.cc',
     'cli/program_date.cc',
     'cli/process_host.cc',
@@ -363,6 +364,7 @@ sim_parts += static_library(
 clock_library = custom_target(
   'quorate-clock.so',
   input: [
+    'preload/access.cc',
     'preload/alarms.cc',
     'preload/clocks.cc',
     'preload/descriptors.cc',
@@ -372,7 +374,14 @@ clock_library = custom_target(
     'preload/timed_wait.cc',
   ],
   output: 'quorate-clock.so',
-  depend_files: ['preload/alarms.h', 'preload/clock_page.h', 'preload/files.h', 'preload/outsiders.h', 'preload/timed_wait.h'],
+  depend_files: [
+    'preload/access.h',
+    'preload/alarms.h',
+    'preload/clock_page.h',
+    'preload/files.h',
+    'preload/outsiders.h',
+    'preload/timed_wait.h',
+  ],
   command: [
     cpp.cmd_array(),
     ['-std=c++20', '-O2', '-Wall', '-Wextra', '-U_FORTIFY_SOURCE', '-fno-exceptions', '-fno-rtti', '-fPIC', '-shared', '-s'],

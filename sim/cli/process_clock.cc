@@ -1,6 +1,10 @@
 #include "sim/cli/process_clock.h"
 
+#include <fcntl.h>
+#include <linux/futex.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -19,16 +23,20 @@ namespace {
 
 // Later than any run ends.
 constexpr Duration kMaxTimerDistance = Seconds(24 * 3'600);
+constexpr const char* kClockLibraryName = "quorate-clock.so";
 
 std::string PathOfDescriptor(const Fd& file) { return Cat("/proc/", getpid(), "/fd/", file.get()); }
+
+bool WriteClockLibrary(const Fd& file) {
+  const std::string_view bytes = EmbeddedFile(kClockLibraryName).value();
+  return write(file.get(), bytes.data(), bytes.size()) == std::ssize(bytes);
+}
 
 // Not open if it could not be written.
 const Fd& ClockLibraryFile() {
   static const Fd file = [] {
-    const std::string_view bytes = EmbeddedFile("quorate-clock.so").value();
-    Fd made(memfd_create("quorate-clock.so", MFD_CLOEXEC));
-    const bool is_written = write(made.get(), bytes.data(), bytes.size()) == std::ssize(bytes);
-    return is_written ? std::move(made) : Fd();
+    Fd made(memfd_create(kClockLibraryName, MFD_CLOEXEC));
+    return WriteClockLibrary(made) ? std::move(made) : Fd();
   }();
   return file;
 }
@@ -63,6 +71,17 @@ std::int64_t ReadRealClock(clockid_t clock) {
 
 }  // namespace
 
+void PublishClockLibrary(const std::string& directory) {
+  struct statvfs mount = {};
+  // Spaces and colons separate the paths in LD_PRELOAD.
+  if (geteuid() != 0 || directory.find_first_of(" :") != std::string::npos ||
+      statvfs(directory.c_str(), &mount) != 0 || (mount.f_flag & ST_NOEXEC) != 0)
+    return;
+  const std::string path = Cat(directory, "/", kClockLibraryName);
+  const Fd file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!WriteClockLibrary(file) || fchmod(file.get(), 0444) != 0) unlink(path.c_str());
+}
+
 RunClock::RunClock(std::int64_t epoch_ms)
     : file_(memfd_create("quorate-run-page", MFD_CLOEXEC)), page_(MapNewPage<RunPage>(file_)) {
   if (page_ == nullptr) return;
@@ -94,12 +113,15 @@ ProcessClock::~ProcessClock() {
   if (page_ != nullptr) munmap(page_, sizeof(ClockPage));
 }
 
-void ProcessClock::AddTo(SupervisedProcess::Environment& environment) const {
+void ProcessClock::AddTo(SupervisedProcess::Environment& environment,
+                         const std::string& directory) const {
   const auto append = [&environment](const char* name, const std::string& value) {
     const char* const before = std::getenv(name);
     environment.emplace_back(name, before == nullptr ? value : Cat(before, ":", value));
   };
-  append("LD_PRELOAD", PathOfDescriptor(ClockLibraryFile()));
+  const std::string published = Cat(directory, "/", kClockLibraryName);
+  append("LD_PRELOAD",
+         access(published.c_str(), R_OK) == 0 ? published : PathOfDescriptor(ClockLibraryFile()));
   // Otherwise a program with AddressSanitizer refuses to start.
   append("ASAN_OPTIONS", "verify_asan_link_order=0");
   environment.emplace_back(kRunPageVariable, PathOfDescriptor(run_.file_));
@@ -129,6 +151,16 @@ bool ProcessClock::AwaitsOutsider(std::chrono::nanoseconds limit) const {
 }
 
 bool ProcessClock::has_other_peers() const { return page_->has_other_peers; }
+
+bool ProcessClock::WasRefusedAt(std::uint16_t port) const { return page_->refused_at[port]; }
+
+void ProcessClock::HoldReaders() { page_->holds_readers = 1; }
+
+bool ProcessClock::ReleaseReaders() {
+  if (page_->holds_readers.exchange(0) == 0) return false;
+  syscall(SYS_futex, &page_->holds_readers, FUTEX_WAKE, INT32_MAX);
+  return true;
+}
 
 ProcessClock::Timers ProcessClock::timers() const {
   Timers found;

@@ -1,6 +1,7 @@
 // sim/cli/process_clock.h — the simulator's side of the clock library (sim/preload/clock_page.h).
 //
 // Model: the library and the pages are files in memory, which the program opens through /proc. So nothing has to be installed.
+//   Other users cannot do that, so root preloads a copy of the library (process_access.h).
 // Units: virtual nanoseconds.
 #pragma once
 #include <array>
@@ -19,6 +20,9 @@ namespace quorate::sim {
 
 struct ClockPage;
 struct RunPage;
+
+// Copies the library into the directory, and lets any user load it from there. Does nothing if programs cannot change their user.
+void PublishClockLibrary(const std::string& directory);
 
 // The time and the date, which all programs of a run share. Files that change after it is made get simulated dates.
 class RunClock {
@@ -59,7 +63,8 @@ class ProcessClock {
   ProcessClock(const ProcessClock&) = delete;
   ProcessClock& operator=(const ProcessClock&) = delete;
 
-  void AddTo(SupervisedProcess::Environment& environment) const;
+  // `directory`: where the library may have been published.
+  void AddTo(SupervisedProcess::Environment& environment, const std::string& directory) const;
   // Of the whole run.
   void SetTime(std::int64_t now_ns);
   // So that SIM.SLEEP lasts no less on the program's clock, which can be a little ahead.
@@ -67,6 +72,10 @@ class ProcessClock {
   Timers timers() const;
   bool has_due_timer() const;
   bool has_other_peers() const;
+  bool WasRefusedAt(std::uint16_t port) const;
+  // Until the release, a thread that reads anything waits. The second returns whether they were held.
+  void HoldReaders();
+  bool ReleaseReaders();
   // Whether a thread waits for a server outside the simulation, on a connection that had traffic within this real time.
   bool AwaitsOutsider(std::chrono::nanoseconds limit) const;
   // Interrupts the threads whose deadline has come, and frees the timers of those that are gone. Returns whether any was due.

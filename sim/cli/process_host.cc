@@ -1,5 +1,6 @@
 #include "sim/cli/process_host.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -36,7 +37,7 @@ ProcessHost::ProcessHost(const ProgramCommands& commands, const RunConfig& confi
       horizon_ns_(config.time.horizon_ns) {
   std::error_code error;
   std::filesystem::remove_all(directory_, error);
-  std::filesystem::create_directory(directory_, error);
+  mkdir(directory_.c_str(), 0700);
 }
 
 ProcessHost::~ProcessHost() {
@@ -93,7 +94,7 @@ absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command
     if (!made.ok()) return made.status();
     clock = *std::move(made);
     clock->SetTime(now_ns_);
-    clock->AddTo(environment);
+    clock->AddTo(environment, commands_.directory);
   }
   auto process = SupervisedProcess::Start(command, environment);
   if (!process.ok()) return process.status();

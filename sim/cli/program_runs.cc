@@ -1,6 +1,7 @@
 #include "sim/cli/program_runs.h"
 
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -99,6 +100,10 @@ ProgramSandbox::ProgramSandbox() {
                    std::filesystem::temp_directory_path(error) / "quorate-sim-XXXXXX", error)
                    .string();
   if (mkdtemp(directory_.data()) == nullptr) directory_.clear();
+  if (directory_.empty()) return;
+  // For programs that drop root. Each run's own directory is private.
+  if (geteuid() == 0) chmod(directory_.c_str(), 0711);
+  PublishClockLibrary(directory_);
 }
 
 ProgramSandbox::~ProgramSandbox() {

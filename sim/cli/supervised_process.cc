@@ -15,6 +15,7 @@
 #include <sstream>
 
 #include "sim/cli/interrupt.h"
+#include "sim/cli/process_access.h"
 
 namespace quorate::sim {
 namespace {
@@ -98,10 +99,14 @@ bool ReapChildren(pid_t& shell) {
   sigprocmask(SIG_SETMASK, &blocked, nullptr);
   sigemptyset(&blocked);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
+  const Fd access = ListenForAccessRequests();
   pid_t shell = fork();
   if (shell == 0) ExecShell(command);
-  pollfd lifeline{kLifelineFd, POLLIN, 0};
-  while (ReapChildren(shell) && ppoll(&lifeline, 1, nullptr, &blocked) < 0 && errno == EINTR) {
+  while (ReapChildren(shell)) {
+    std::array<pollfd, 2> polled = {{{kLifelineFd, POLLIN, 0}, {access.get(), POLLIN, 0}}};
+    const int ready = ppoll(polled.data(), polled.size(), nullptr, &blocked);
+    if (polled[0].revents != 0 || (ready < 0 && errno != EINTR)) break;
+    if (polled[1].revents != 0) ServeAccessRequest(access);
   }
   if (shell > 0) kill(-shell, SIGKILL);
   while (ReapChildren(shell)) {

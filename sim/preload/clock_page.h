@@ -15,8 +15,10 @@ namespace quorate::sim {
 // They hold the paths of the pages.
 inline constexpr const char* kRunPageVariable = "QUORATE_RUN_PAGE";
 inline constexpr const char* kClockPageVariable = "QUORATE_CLOCK_PAGE";
-// It is ignored by default, so one that comes late does no harm.
-inline constexpr int kClockSignal = SIGURG;
+// The name of an abstract Unix socket: see sim/cli/process_access.h.
+inline constexpr const char* kAccessSocketVariable = "QUORATE_ACCESS_SOCKET";
+// The last real-time signal. The library lowers SIGRTMAX, so that programs do not choose it.
+inline constexpr int kClockSignal = _NSIG - 1;
 inline constexpr std::int64_t kNoDeadline = INT64_MAX;
 inline constexpr std::size_t kPorts = 65'536;
 
@@ -79,6 +81,10 @@ struct ClockPage {
   std::atomic<std::uint64_t> random_words;      // handed out so far
   std::atomic<bool> has_other_peers;            // it has connected to an outsider
   std::array<OutsideConnection, 64> outsiders;  // the first stands for name servers
+  std::atomic<bool> has_socket_timeouts;
+  // A futex. While it is not 0, a thread that has read something waits, so that its connection can end before it continues.
+  std::atomic<std::uint32_t> holds_readers;
+  std::array<std::atomic<bool>, kPorts> refused_at;  // by port
   std::array<ClockAlarm, 1024> alarms;
   std::atomic<std::uint32_t> used_timers;  // those from here on have never been claimed
   std::array<ClockTimer, 4096> timers;

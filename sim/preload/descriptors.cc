@@ -1,12 +1,16 @@
 // Waits for descriptors, and the sockets of a program.
 #include <fcntl.h>
+#include <linux/futex.h>
 #include <poll.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/select.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <cstdlib>
 
 #include "sim/preload/alarms.h"
@@ -17,11 +21,9 @@
 namespace quorate::preload {
 namespace {
 
-std::atomic<bool> has_socket_timeouts = false;
-
 // Applies SO_RCVTIMEO or SO_SNDTIMEO. false: the call is to fail, and errno is set.
 bool AwaitReady(pollfd polled, int flags) {
-  if (!has_socket_timeouts || (flags & MSG_DONTWAIT) != 0) return true;
+  if (Page() == nullptr || !Page()->has_socket_timeouts || (flags & MSG_DONTWAIT) != 0) return true;
   const int option = polled.events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO;
   const int saved = errno;
   timeval limit = {};
@@ -37,6 +39,14 @@ bool AwaitReady(pollfd polled, int flags) {
   return ready > 0;
 }
 
+// See ClockPage::holds_readers.
+void WaitWhileReadersAreHeld() {
+  const int saved = errno;
+  while (Page() != nullptr && Page()->holds_readers != 0)
+    QUORATE_NEXT(syscall)(SYS_futex, &Page()->holds_readers, FUTEX_WAIT, 1, nullptr);
+  errno = saved;
+}
+
 // `call` reads or writes.
 template <class Call>
 ssize_t Transfer(int fd, short direction, int flags, Call call) {
@@ -44,7 +54,47 @@ ssize_t Transfer(int fd, short direction, int flags, Call call) {
   const OutsiderWait outsider(OutsidersAmong({&polled, 1}));
   const ssize_t size = AwaitReady(polled, flags) ? call() : -1;
   if (size > 0) outsider.NoteTraffic();
+  if (size > 0 && direction == POLLIN) WaitWhileReadersAreHeld();
   return size;
+}
+
+// The C library's streams do not call `read` and `write`, but these two, which they find in tables.
+ssize_t (*read_of_stream)(FILE*, void*, ssize_t);
+ssize_t (*write_of_stream)(FILE*, const void*, ssize_t);
+
+ssize_t ReadStream(FILE* file, void* buffer, ssize_t size) {
+  return Transfer(file->_fileno, POLLIN, 0, [&] { return read_of_stream(file, buffer, size); });
+}
+
+ssize_t WriteStream(FILE* file, const void* bytes, ssize_t size) {
+  const ssize_t written =
+      Transfer(file->_fileno, POLLOUT, 0, [&] { return write_of_stream(file, bytes, size); });
+  if (written >= 0) return written;
+  file->_flags |= _IO_ERR_SEEN;
+  return 0;
+}
+
+// Sets `original` to the function with that name. A table that lacks it, or cannot be made writable, stays as it is.
+template <class Function>
+void ReplaceInStreams(const char* name, Function*& original, Function* replacement) {
+  constexpr std::size_t kEntries = 21;
+  original = reinterpret_cast<Function*>(FindNext(name));
+  for (const char* const table_name : {"_IO_file_jumps", "_IO_wfile_jumps"}) {
+    auto* const table = static_cast<Function**>(FindNext(table_name));
+    if (table == nullptr || original == nullptr) continue;
+    for (Function*& entry : std::span(table, kEntries)) {
+      if (entry != original) continue;
+      char* const address = reinterpret_cast<char*>(&entry);
+      char* const page = address - reinterpret_cast<std::uintptr_t>(address) % getpagesize();
+      if (mprotect(page, 1, PROT_READ | PROT_WRITE) == 0) entry = replacement;
+    }
+  }
+}
+
+[[gnu::constructor]] void InterceptStreams() {
+  if (Page() == nullptr) return;
+  ReplaceInStreams("_IO_file_read", read_of_stream, ReadStream);
+  ReplaceInStreams("_IO_file_write", write_of_stream, WriteStream);
 }
 
 }  // namespace
@@ -114,7 +164,7 @@ int epoll_wait(int fd, epoll_event* events, int count, int ms) {
 
 int setsockopt(int fd, int level, int name, const void* value, socklen_t size) noexcept {
   if (level == SOL_SOCKET && (name == SO_RCVTIMEO || name == SO_SNDTIMEO) && Page() != nullptr)
-    has_socket_timeouts = true;
+    Page()->has_socket_timeouts = true;
   return QUORATE_NEXT(setsockopt)(fd, level, name, value, size);
 }
 
@@ -148,6 +198,11 @@ ssize_t recvmsg(int fd, msghdr* message, int flags) {
   return Transfer(fd, POLLIN, flags, [&] { return QUORATE_NEXT(recvmsg)(fd, message, flags); });
 }
 
+int recvmmsg(int fd, mmsghdr* messages, unsigned count, int flags, timespec* span) {
+  return static_cast<int>(Transfer(
+      fd, POLLIN, flags, [&] { return QUORATE_NEXT(recvmmsg)(fd, messages, count, flags, span); }));
+}
+
 ssize_t write(int fd, const void* bytes, std::size_t size) {
   const ssize_t n = Transfer(fd, POLLOUT, 0, [&] { return QUORATE_NEXT(write)(fd, bytes, size); });
   if (n > 0) NoteWrite(fd);
@@ -173,6 +228,11 @@ ssize_t send(int fd, const void* bytes, std::size_t size, int flags) {
 
 ssize_t sendmsg(int fd, const msghdr* message, int flags) {
   return Transfer(fd, POLLOUT, flags, [&] { return QUORATE_NEXT(sendmsg)(fd, message, flags); });
+}
+
+int sendmmsg(int fd, mmsghdr* messages, unsigned count, int flags) {
+  return static_cast<int>(Transfer(
+      fd, POLLOUT, flags, [&] { return QUORATE_NEXT(sendmmsg)(fd, messages, count, flags); }));
 }
 
 // What programs call instead if they were built with _FORTIFY_SOURCE.

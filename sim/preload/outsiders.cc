@@ -147,6 +147,7 @@ int connect(int fd, const sockaddr* address, socklen_t size) {
   }();
   const int error = result == 0 ? 0 : errno;
   if (error == ECONNREFUSED || (error == EINPROGRESS && IsClosed(fd))) {
+    if (address->sa_family != AF_UNIX) Page()->refused_at[ListenerOf(address, size)] = true;
     DelayRefusal();
   } else if (!is_inside && (error == 0 || error == EINPROGRESS)) {
     Page()->has_other_peers = true;

@@ -1,15 +1,16 @@
 #include "sim/preload/timed_wait.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/mman.h>
+#include <sys/signalfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
+
+#include "sim/preload/access.h"
 
 namespace quorate::preload {
 namespace {
@@ -20,18 +21,13 @@ constexpr timespec kCenturies = {.tv_sec = std::int64_t{1} << 33, .tv_nsec = 0};
 // As on a real system, a timer is a little late. Programs rely on that when they round.
 constexpr std::int64_t kTimerSlackNs = 37 * kMicrosecond;
 
-std::atomic<void (*)(int, siginfo_t*, void*)> handler_of_program = nullptr;
 std::atomic<sim::RunPage*> run_page = nullptr;
 
 template <class Shared>
-Shared* MapPage(const char* variable) {
-  const char* const path = std::getenv(variable);
-  if (path == nullptr) return nullptr;
-  const int saved = errno;
-  const int fd = open(path, O_RDWR | O_CLOEXEC);
+Shared* MapAndClose(int fd) {
+  if (fd < 0) return nullptr;
   void* const page = mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-  if (fd >= 0) QUORATE_NEXT(close)(fd);
-  errno = saved;
+  QUORATE_NEXT(close)(fd);
   return page == MAP_FAILED ? nullptr : static_cast<Shared*>(page);
 }
 
@@ -52,7 +48,11 @@ bool SetBlocked(int how) {
 }
 
 // The simulator recognizes a process that has the library by the page among its mappings.
-[[gnu::constructor]] void MapPageAtStart() { Page(); }
+[[gnu::constructor]] void MapPageAtStart() {
+  if (Page() != nullptr) TimedWait::InstallHandler();
+}
+
+bool IsReserved(int signal) { return signal == sim::kClockSignal && Page() != nullptr; }
 
 }  // namespace
 
@@ -69,8 +69,12 @@ sim::ClockPage* Page() {
   static std::atomic<sim::ClockPage*> page;
   static std::atomic<bool> is_known;
   if (!is_known && environ != nullptr) {
-    run_page = MapPage<sim::RunPage>(sim::kRunPageVariable);
-    if (run_page != nullptr) page = MapPage<sim::ClockPage>(sim::kClockPageVariable);
+    const int saved = errno;
+    const PageFiles files = OpenPages();
+    run_page = MapAndClose<sim::RunPage>(files.run);
+    auto* const own = MapAndClose<sim::ClockPage>(files.clock);
+    if (run_page != nullptr) page = own;
+    errno = saved;
     is_known = true;
   }
   return page;
@@ -164,16 +168,16 @@ TimedWait::State& TimedWait::StateOfThread() {
   return state;
 }
 
-TimedWait::TimedWait(std::int64_t deadline, Slack slack)
-    : state_(StateOfThread()), outer_deadline_(state_.deadline) {
-  // Each time, because the program may have replaced the handler.
+void TimedWait::InstallHandler() {
   struct sigaction action = {};
-  struct sigaction before = {};
   action.sa_sigaction = OnSignal;
   action.sa_flags = SA_SIGINFO | SA_RESTART | SA_ONSTACK;
-  sigaction(sim::kClockSignal, &action, &before);
-  if (before.sa_sigaction != OnSignal && before.sa_handler != SIG_IGN)
-    handler_of_program = before.sa_sigaction;
+  QUORATE_NEXT(sigaction)(sim::kClockSignal, &action, nullptr);
+}
+
+TimedWait::TimedWait(std::int64_t deadline, Slack slack)
+    : state_(StateOfThread()), outer_deadline_(state_.deadline) {
+  InstallHandler();  // a system call of the program may have replaced it
   was_blocked_ = SetBlocked(SIG_UNBLOCK);
   SetDeadline(deadline <= Now() ? 0 : slack == Slack::kNone ? deadline : WithSlack(deadline));
 }
@@ -205,14 +209,37 @@ const sigset_t* TimedWait::Unblocked(const sigset_t* mask) {
 }
 
 // The simulator queues its signal with the number of the thread as its value.
-void TimedWait::OnSignal(int number, siginfo_t* info, void* context) {
-  if (info->si_code != SI_QUEUE || info->si_value.sival_int != gettid()) {
-    if (const auto handler = handler_of_program.load()) handler(number, info, context);
-    return;
-  }
+void TimedWait::OnSignal(int /*number*/, siginfo_t* info, void* /*context*/) {
+  if (info->si_code != SI_QUEUE || info->si_value.sival_int != gettid()) return;
   State& state = StateOfThread();
   state.is_interrupted = true;
   if (state.deadline <= PageOfRun().now_ns) state.timeout = {};
 }
+
+// These keep the signal from the program, even if it handles or resets all signals.
+extern "C" {
+
+int __libc_current_sigrtmax() noexcept {
+  const int last = QUORATE_NEXT(__libc_current_sigrtmax)();
+  return IsReserved(last) ? last - 1 : last;
+}
+
+int sigaction(int number, const struct sigaction* action, struct sigaction* before) noexcept {
+  if (!IsReserved(number)) return QUORATE_NEXT(sigaction)(number, action, before);
+  if (before != nullptr) *before = {};
+  return 0;
+}
+
+sighandler_t signal(int number, sighandler_t handler) noexcept {
+  return IsReserved(number) ? SIG_DFL : QUORATE_NEXT(signal)(number, handler);
+}
+
+int signalfd(int fd, const sigset_t* set, int flags) noexcept {
+  sigset_t others = *set;
+  if (Page() != nullptr) sigdelset(&others, sim::kClockSignal);
+  return QUORATE_NEXT(signalfd)(fd, &others, flags);
+}
+
+}  // extern "C"
 
 }  // namespace quorate::preload

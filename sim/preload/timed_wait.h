@@ -65,6 +65,8 @@ class TimedWait {
   TimedWait(const TimedWait&) = delete;
   TimedWait& operator=(const TimedWait&) = delete;
 
+  static void InstallHandler();
+
   // For the real call, as a span or as a time: centuries, and zero once the deadline has come. The C library's
   // waits for locks resume after a signal, but read this again.
   const timespec* timeout() const { return &state_.timeout; }

@@ -128,7 +128,8 @@ BANNED = [
     ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
                     'tests/contract/rocks_damage_test.cc', 'tests/contract/rocks_errors_test.cc', 'tests/contract/rocks_lenient_test.cc'],
      'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),
-    ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/preload/*', 'node/*', 'tests/*'], 'sockets are known to net/transport/tcp.cc only'),
+    ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/preload/*', 'sim/cli/process_access.cc', 'sim/cli/process_sockets.cc', 'node/*', 'tests/*'],
+     'sockets are known to net/transport/tcp.cc only'),
     ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'sim/preload/*', 'node/*', 'tests/*'],
      'nothing but a real leaf waits for the world'),
 ]

@@ -12,6 +12,7 @@
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <sys/sem.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -29,6 +30,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <cwchar>
 #include <initializer_list>
 
 namespace {
@@ -184,6 +186,38 @@ void Sockets() {
   CALL(unit - kTick, sendmsg(fd, &message, 0));
   CALL(unit - kTick, accept(listener, nullptr, nullptr));
   CALL(0, recv(fd, &byte, 1, MSG_DONTWAIT));
+  CALL(unit - kTick, recvmmsg(fd, Ptr(mmsghdr{message, 0}), 1, 0, nullptr));
+  CALL(unit - kTick, sendmmsg(fd, Ptr(mmsghdr{message, 0}), 1, 0));
+  FILE* const in = fdopen(fd, "r");
+  FILE* const out = fdopen(fd, "w");
+  CALL(unit - kTick, std::fgetc(in));
+  CALL(unit - kTick, std::fread(&byte, 1, 1, in) == 0 && std::ferror(in) != 0);
+  CALL(unit - kTick, std::fgetwc(in) == WEOF);
+  CALL(unit - kTick, (dup2(fd, 0), std::getchar()));
+  CALL(unit - kTick, (std::fputc('x', out), std::fflush(out)));
+  CALL(unit - kTick, dprintf(fd, "x"));
+}
+
+// Every signal is the program's own.
+void Signals() {
+  for (const int number : {SIGURG, SIGRTMIN, SIGRTMAX}) {
+    Report("a blocked signal reaches its descriptor", unit, [number] {
+      sigset_t set;
+      sigemptyset(&set);
+      sigaddset(&set, number);
+      sigprocmask(SIG_BLOCK, &set, nullptr);
+      if (const pid_t parent = getpid(); fork() == 0) _exit((Sleep(unit), kill(parent, number)));
+      return poll(Ptr(pollfd{signalfd(-1, &set, 0), POLLIN, 0}), 1, 1'000'000);
+    });
+  }
+  Report("all signals are reset during a sleep", 2 * unit, [] {
+    pthread_t thread = {};
+    pthread_create(
+        &thread, nullptr, [](void*) -> void* { return Sleep(2 * unit), nullptr; }, nullptr);
+    Sleep(unit);
+    for (int number = 1; number < NSIG; ++number) signal(number, SIG_DFL);
+    return pthread_join(thread, nullptr);
+  });
 }
 
 timer_t Timer(clockid_t clock = CLOCK_MONOTONIC) {
@@ -340,6 +374,7 @@ int main(int count, char** arguments) {
   Timers();
   Files();
   Sockets();
+  Signals();
   Waits(", timing out", unit);
   Waits(", already due", 0);
   Waits(", malformed", -1);
