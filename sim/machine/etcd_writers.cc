@@ -3,22 +3,24 @@
 #include <algorithm>
 #include <span>
 
+#include "absl/strings/ascii.h"
 #include "engine/base/time.h"
 
 namespace quorate::sim {
 namespace {
 
 bool CallCouldWrite(const ProgramStep& call, const LoggedValue& value) {
-  const std::string_view name =
-      std::string_view(call.arguments[0]).substr(call.arguments[0].rfind('.') + 1);
-  const bool puts = name == "Put" || name == "Lock" || name == "Campaign" || name == "Proclaim";
+  // "KV.Put" or "/v3/kv/put"
+  const std::string name =
+      absl::AsciiStrToLower(call.arguments[0].substr(call.arguments[0].find_last_of("./") + 1));
+  const bool puts = name == "put" || name == "lock" || name == "campaign" || name == "proclaim";
   const bool deletes =
-      name == "DeleteRange" || name == "LeaseRevoke" || name == "Unlock" || name == "Resign";
+      name == "deleterange" || name.ends_with("revoke") || name == "unlock" || name == "resign";
   // One whose outcome is unknown may take effect after its end.
   const std::int64_t slack_ns = call.reply.starts_with("info") ? Seconds(10).ns : 0;
   const bool is_pending = call.reply.empty() || value.at_ns <= call.ended_ns + slack_ns;
   return call.node == value.node.value() && is_pending &&
-         ((name == "Txn" &&
+         ((name == "txn" &&
            (value.value || call.arguments[1].find("elete") != std::string::npos)) ||
           (value.value ? puts : deletes));
 }

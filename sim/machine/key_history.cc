@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "sim/report/text.h"
+#include "sim/scenario/program_script.h"
 #include "sim/scenario/text.h"
 #include "sim/shared/trace.h"
 
@@ -19,18 +20,45 @@ enum class KeySign : std::uint8_t {
   kUsedByFailed = 3,
   kShared = 4,  // several programs write it
   kTakenOver = 5,
-  kInMessage = 6,
   kUsedLastByFailed = 7,
   kInWarning = 8,
+  kInMessage = 32,  // more than all others together
 };
 
 bool HasWord(std::string_view text, std::string_view word) {
   const auto is_part = [&](std::size_t i) {
     return i < text.size() && absl::ascii_isalnum(static_cast<unsigned char>(text[i]));
   };
-  const std::size_t at = word.size() < 3 ? std::string_view::npos : text.find(word);
-  return at != std::string_view::npos && (at == 0 || !is_part(at - 1)) &&
-         !is_part(at + word.size());
+  if (word.size() < 3) return false;
+  for (std::size_t at = text.find(word); at != std::string_view::npos;
+       at = text.find(word, at + 1)) {
+    if ((at == 0 || !is_part(at - 1)) && !is_part(at + word.size())) return true;
+  }
+  return false;
+}
+
+struct ProgramFailure {
+  std::uint64_t program = UINT64_MAX;
+  std::string_view message = {};  // its own
+};
+
+// "the check (c4) exited with code 1: …"
+ProgramFailure ProgramFailureOf(const std::optional<Violation>& violation) {
+  if (!violation || !IsOfProgram(violation->id)) return {};
+  const std::string_view line =
+      std::string_view(violation->what).substr(0, violation->what.find('\n'));
+  return {LeadingNumber(line.substr(std::min(line.find("(c") + 2, line.size()))),
+          line.substr(std::min(line.find(": "), line.size()))};
+}
+
+// As in "service 1", "Service-1" or "instance 1".
+bool NamesProgram(std::string_view message, std::uint32_t program, std::uint32_t clients) {
+  std::string text = absl::AsciiStrToLower(std::string(message));
+  std::ranges::replace_if(
+      text, [](char c) { return c == '-' || c == '_' || c == '='; }, ' ');
+  return HasWord(text, NameOfProgram(program, clients)) ||
+         (program >= FirstService(clients) &&
+          HasWord(text, Cat("instance ", program - FirstService(clients))));
 }
 
 // The program whose value had expired when another one wrote this.
@@ -44,28 +72,23 @@ std::optional<std::uint32_t> TakenOverFrom(const ProgramLog& log, const LoggedVa
 
 using KeySigns = std::map<KeyPlace, std::set<KeySign>>;
 
-// "the check (c4) exited with code 1: …"
-void AddSignsOfFailure(const ProgramLog& log, std::string_view what, KeySigns& signs) {
-  const std::string_view message = what.substr(0, what.find('\n'));
-  const std::uint64_t failed =
-      LeadingNumber(message.substr(std::min(message.find("(c") + 2, message.size())));
+void AddSignsOfFailure(const ProgramLog& log, const ProgramFailure& failure, KeySigns& signs) {
   const ArrivedCommand* last = nullptr;
   for (const ArrivedCommand& command : log.commands) {
-    if (command.program != failed || command.keys.empty()) continue;
+    if (command.program != failure.program || command.keys.empty()) continue;
     last = &command;
     for (const std::string& key : command.keys)
       signs[{command.group, key}].insert(KeySign::kUsedByFailed);
   }
   for (std::size_t i = 0; last != nullptr && i < last->keys.size(); ++i)
     signs[{last->group, last->keys[i]}].insert(KeySign::kUsedLastByFailed);
-  const std::string_view own = message.substr(std::min(message.find(": "), message.size()));
   for (auto& [key, of_key] : signs) {
-    if (HasWord(own, key.second)) of_key.insert(KeySign::kInMessage);
+    if (HasWord(failure.message, key.second)) of_key.insert(KeySign::kInMessage);
   }
 }
 
 std::vector<KeyPlace> KeysAtFault(const ProgramLog& log, const std::vector<Hazard>& hazards,
-                                  const std::optional<Violation>& violation) {
+                                  const ProgramFailure& failure) {
   constexpr std::size_t kMaxKeys = 3;
   constexpr int kMinFurtherWeight = 8;
   KeySigns signs;
@@ -84,7 +107,7 @@ std::vector<KeyPlace> KeysAtFault(const ProgramLog& log, const std::vector<Hazar
     for (const std::size_t value : hazard.values)
       signs[log.values[value].key].insert(KeySign::kInWarning);
   }
-  if (violation && IsOfProgram(violation->id)) AddSignsOfFailure(log, violation->what, signs);
+  AddSignsOfFailure(log, failure, signs);
   std::vector<std::pair<int, KeyPlace>> ranked;
   for (const auto& [key, of_key] : signs) {
     int weight = 0;
@@ -115,6 +138,33 @@ std::string RemarkOn(const ProgramLog& log, const LoggedValue& value,
   return JoinTexts(remarks, "; ");
 }
 
+std::vector<std::string> RoleLines(const ProgramLog& log, const ProgramFailure& failure,
+                                   const std::vector<KeyPlace>& keys) {
+  std::set<std::uint64_t> suspects = {failure.program};
+  const std::uint32_t count = CountPrograms(log.clients, log.services);
+  for (std::uint32_t program = 0; program < count; ++program) {
+    if (NamesProgram(failure.message, program, log.clients)) suspects.insert(program);
+  }
+  const bool has_service = std::ranges::any_of(suspects, [&](std::uint64_t program) {
+    return program >= FirstService(log.clients) && program < count;
+  });
+  for (const KeyPlace& key : keys) {
+    const auto last =
+        std::find_if(log.values.rbegin(), log.values.rend(),
+                     [&](const LoggedValue& value) { return value.key == key && value.writer; });
+    if (has_service || last == log.values.rend() || !HasWord(failure.message, key.second)) continue;
+    const std::uint32_t writer = log.commands[last->writer.value()].program;
+    if (writer >= FirstService(log.clients)) suspects.insert(writer);
+  }
+  std::vector<std::string> lines;
+  for (std::uint32_t program = 0; program < count; ++program) {
+    const bool is_suspect = suspects.contains(program) && MeetsFaults(program, log.clients);
+    lines.push_back(
+        Cat("program c", program, is_suspect ? " 1 " : " 0 ", NameOfProgram(program, log.clients)));
+  }
+  return lines;
+}
+
 }  // namespace
 
 std::vector<std::string> KeyHistoryLines(const ProgramLog& log, const std::vector<Hazard>& hazards,
@@ -122,9 +172,12 @@ std::vector<std::string> KeyHistoryLines(const ProgramLog& log, const std::vecto
   std::set<std::size_t> in_warning;
   for (const Hazard& hazard : hazards)
     in_warning.insert(hazard.values.begin(), hazard.values.end());
-  std::vector<std::string> lines;
-  for (const KeyPlace& key : KeysAtFault(log, hazards, violation)) {
+  const ProgramFailure failure = ProgramFailureOf(violation);
+  const std::vector<KeyPlace> keys = KeysAtFault(log, hazards, failure);
+  std::vector<std::string> lines = RoleLines(log, failure, keys);
+  for (const KeyPlace& key : keys) {
     lines.push_back(Cat("key g", key.first.value(), " ", QuoteValue(key.second)));
+    if (HasWord(failure.message, key.second)) lines.emplace_back("named");
     std::map<std::uint32_t, const ArrivedCommand*> last_writes;  // by program
     for (std::size_t i = 0; i < log.values.size(); ++i) {
       const LoggedValue& value = log.values[i];

@@ -3,6 +3,8 @@
 // Model: a key ranks by whether the failure's message names it, the failed program used it last, a warning concerns it, or
 //   it expired while one client held it and then went to another. The ranking is a heuristic.
 // Format: `key GROUP KEY`, then for each of its values `value AT EXPIRES NOTABLE WRITER\tVALUE\tCOMMAND\tREMARK`.
+//   `named` follows a key that the message names. `program cN SUSPECT NAME` stands for each program. Suspects are the
+//   client or service that has failed, those that the message names, and a service that last wrote a named key.
 #pragma once
 #include <optional>
 #include <string>

@@ -55,7 +55,8 @@ struct LoggedValue {
 };
 
 struct ProgramLog {
-  std::uint32_t clients = 0;             // the setup and the check follow them
+  std::uint32_t clients = 0;  // the setup and the check follow them
+  std::uint32_t services = 0;
   std::vector<ArrivedCommand> commands;  // by their arrival
   std::vector<LoggedValue> values;       // as they took effect
   // By socket: the first command that arrived after its end.

@@ -56,6 +56,7 @@ bool CouldHaveWritten(const ArrivedCommand& command, const LoggedValue& value) {
 
 ProgramMonitor::ProgramMonitor(Shared& shared) : shared_(shared), reader_(shared.serial) {
   log_.clients = shared.config.programs.clients;
+  log_.services = shared.config.programs.services;
 }
 
 ProgramMonitor::Connection& ProgramMonitor::ConnectionOf(const std::shared_ptr<Socket>& socket) {

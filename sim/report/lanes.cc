@@ -11,6 +11,8 @@ namespace {
 
 class LaneBuilder {
  public:
+  explicit LaneBuilder(const Timeline& timeline) : timeline_(timeline) {}
+
   void AddStep(std::size_t position, const TraceStep& step) {
     position_ = position;
     ns_ = step.ns;
@@ -23,7 +25,7 @@ class LaneBuilder {
  private:
   using Key = std::pair<std::string, std::string>;  // the client or the lease's ID, and the group
 
-  // "c5 at n2 g0 takes changes …", "c5 is disconnected", "lease 7 of g0 is renewed"
+  // "c5 at n2 g0 takes changes …", "c5 is disconnected", "lease 7 of g0 is renewed", "c5 watch 3 ends: killed"
   void AddNote(std::string_view note) {
     const std::string first(TakeWord(note));
     if (first == "lease") {
@@ -37,6 +39,10 @@ class LaneBuilder {
       const Key key(first, TakeWord(note));
       AddEvent(Lane::Kind::kWatch, key, title, note);
       if (note.starts_with("takes ended watch=-1 ")) End(key);
+    } else if (IsNumbered(first, 'c') && TakePrefix(note, "watch ")) {
+      const Key key(Cat(first, " ", TakeWord(note)), "g0");
+      AddEvent(Lane::Kind::kWatch, key, timeline_.NameOfClient(first), note);
+      if (note.starts_with("ends: ")) End(key);
     } else if (note == "is disconnected") {
       auto at = open_.lower_bound({first, ""});
       while (at != open_.end() && at->first.first == first) {
@@ -68,6 +74,7 @@ class LaneBuilder {
 
   void End(const Key& key) { lanes_[open_.extract(key).mapped()].end_ns = ns_; }
 
+  const Timeline& timeline_;
   std::size_t position_ = 0;
   std::int64_t ns_ = 0;
   std::vector<Lane> lanes_;
@@ -78,7 +85,7 @@ class LaneBuilder {
 }  // namespace
 
 std::vector<Lane> LanesOf(const Timeline& timeline) {
-  LaneBuilder builder;
+  LaneBuilder builder(timeline);
   for (std::size_t i = 0; i < timeline.steps.size(); ++i) builder.AddStep(i, timeline.steps[i]);
   return std::move(builder).Finish();
 }

@@ -2,6 +2,7 @@
 //
 // Model: a lane starts with its first event in the timeline. A watch stream lasts until its node ends it or its client
 //   is disconnected. A lease lasts from the commit of its grant to that of its revocation or expiry.
+//   The etcd watches on one connection of a user's program share a lane.
 // Units: virtual nanoseconds. Errors: none.
 #pragma once
 #include <cstddef>

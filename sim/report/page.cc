@@ -58,6 +58,8 @@ ProgramsTexts AddPrograms(const Timeline& timeline, const CausalSlice& slice,
                                matters ? kSliceFlag : 0, data.Text(line.what),
                                data.Text(line.Outcome()), data.Text("")});
   }
+  for (const TracedProgram& program : timeline.programs)
+    data.AddRow("programs", {data.Text(program.label), data.Text(program.Name())});
   for (const KeyHistory& key : timeline.keys) {
     const std::string name =
         Cat(key.key, key.group == "g0" ? "" : Cat(" in ", timeline.names.Long(key.group)));

@@ -37,6 +37,8 @@ const frames = table('frames', ['from', 'to', 'sender', 'receiver', 'flags', '$t
 const faults = table('faults', ['from', 'to', 'kind', 'nodes', '$text']);
 const operations = table('operations', ['from', 'to', '$client', 'node', 'flags', '$request', '$result', '$group']);
 if (isOfPrograms) operations.sort((a, b) => a.from - b.from);
+const programNames = new Map(table('programs', ['$label', '$name']).map(({label, name}) => [label, name]));
+const nameOfClient = (label) => programNames.get(label) || label;
 const steps = isRun ? table('steps', ['event', 'at', 'node', 'flags', '$text', '$groups'])
   : operations.map((op) => ({event: op.client, at: op.from, node: 0, flags: op.flags, text: op.request, groups: ''}));
 const lanes = table('lanes', ['from', 'to', 'kind', '$title', '$group']).map((lane) => ({...lane, kind: ['watch', 'lease'][lane.kind], events: []}));
@@ -125,7 +127,7 @@ function place(span) {
 
 // ---- Lanes
 
-const LEFT = keys.size ? 90 : 54, AXIS = 22, STRIP = 12, ROLE = 20, ROW = isRun && !isOfPrograms ? 17 : 24;
+const LEFT = isOfPrograms ? 120 : 54, AXIS = 22, STRIP = 12, ROLE = 20, ROW = isRun && !isOfPrograms ? 17 : 24;
 const gap = () => !isRun || (isOfPrograms && !$('show-frames').checked) ? 8 : nodeCount <= 3 ? 34 : nodeCount <= 5 ? 22 : 14;
 const strips = {};  // offsets within a node's lane
 let laneHeight = 0;
@@ -150,7 +152,7 @@ const rows = [];
     if (!lanes.has(label)) lanes.set(label, []);
     const lane = lanes.get(label);
     let row = lane.find((one) => one.operations.at(-1).to < op.from || (isOfPrograms && one.operations.at(-1).to === op.from));
-    if (!row && lane.length < (label === 'others' ? 8 : 4)) lane.push(row = {label: lane.length ? '' : label, operations: []});
+    if (!row && lane.length < (label === 'others' ? 8 : 4)) lane.push(row = {label: lane.length ? '' : nameOfClient(label), operations: []});
     (row || lane.at(-1)).operations.push(op);
   }
   const order = (label) => label === 'others' ? Infinity : Number(label.slice(1));
@@ -330,7 +332,7 @@ function drawOperations(top) {
     const drawn = [];
     for (const op of visible) {
       if (pixelOf(op.x1) < covered + 1 && !(op.flags & SLICE)) continue;
-      const box = bar(op, y, ROW - 3, colourOf(op), `${op.client}${op.node ? ` at n${op.node}` : ''}: ${op.text}`);
+      const box = bar(op, y, ROW - 3, colourOf(op), `${nameOfClient(op.client)}${op.node ? ` at n${op.node}` : ''}: ${op.text}`);
       covered = box.x + box.width;
       drawn.push({op, ...box});
     }

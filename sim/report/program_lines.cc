@@ -12,6 +12,8 @@
 namespace quorate::sim {
 namespace {
 
+constexpr std::string_view kEndOfWatch = "no longer watches: ";
+
 // The command's name and its keys. A value may be a random token.
 std::string TargetOf(std::string_view command) {
   const auto take = [&command] {
@@ -40,9 +42,9 @@ std::string TargetOf(std::string_view command) {
 
 // Equal for a poll and its repetitions; empty: the command is no poll.
 std::string PollSignatureOf(const ProgramLine& line) {
-  static const std::set<std::string_view> kReads = {"GET",    "MGET",   "EXISTS",     "KV.GET",
-                                                    "KEYS",   "SCAN",   "WATCH",      "UNWATCH",
-                                                    "STRLEN", "DBSIZE", "SIM.EVENTS", "KV.Range"};
+  static const std::set<std::string_view> kReads = {
+      "GET",     "MGET",   "EXISTS", "KV.GET",     "KEYS",     "SCAN",        "WATCH",
+      "UNWATCH", "STRLEN", "DBSIZE", "SIM.EVENTS", "KV.Range", "/v3/kv/range"};
   const std::string_view name = std::string_view(line.what).substr(0, line.what.find(' '));
   if (name == "TTL" || name == "PTTL" || name == "TIME" || name == "SIM.TIME") return line.what;
   const bool has_no_news = kReads.contains(name) || line.result == "ok nil" ||
@@ -180,7 +182,13 @@ class ProgramLineReader {
     using enum ProgramLine::Kind;
     if (note.starts_with("waits ")) {
       Add(kFolded, client, note);
-    } else if (note.starts_with("gets ") || note == "exits with code 0") {
+    } else if (TakePrefix(note, "watch ")) {
+      TakeWord(note);
+      if (!TakePrefix(note, "ends: ")) return;  // the other notes repeat a call or an event
+      const bool is_own = note == "connection closed" || note == "killed";
+      Add(is_own ? kNews : kTrouble, client, Cat(kEndOfWatch, note));
+    } else if ((note.starts_with("gets ") && note != "gets SIGTERM") ||
+               note == "exits with code 0") {
       Add(kCommand, client, note);
     } else if (note.starts_with("reconnects ")) {
       // It is noticed when the first command arrives, and lasts until that was sent.
@@ -191,7 +199,8 @@ class ProgramLineReader {
       const bool resumes = note == "resumes" || note == "starts again";
       if (resumes && program.halted) lines_[*program.halted].end_ns = here_.end_ns;
       if (resumes) program.halted.reset();
-      if (note.starts_with("is paused ") || note.starts_with("is killed"))
+      if (note.starts_with("is paused ") || note.starts_with("is killed") ||
+          note.starts_with("is down "))
         program.halted = lines_.size();
       Add(kTrouble, client, note);
       program.last_end_ns = here_.end_ns;
@@ -220,12 +229,18 @@ class ProgramLineReader {
     if (line.what.starts_with("Lease.LeaseGrant ") || line.what.starts_with("/v3/lease/grant "))
       LeaseIn(line.result).holder = line.client;
     if (!line.result.starts_with("ok")) line.kind = ProgramLine::Kind::kTrouble;
+    // A lease that has expired has none.
+    const auto has_ttl = [](const ProgramLine& one) {
+      return one.result.find("TTL") != std::string::npos;
+    };
     if (line.what.starts_with("SIM.SLEEP ")) {
       program.sleeps.push_back(lines_.size());
-    } else if (!line.what.starts_with("Lease.LeaseKeepAlive ")) {
+    } else if (!line.what.starts_with("Lease.LeaseKeepAlive ") &&
+               !line.what.starts_with("/v3/lease/keepalive ")) {
       Fold(program, line);
     } else if (program.renewal && lines_[*program.renewal].what == line.what &&
-               line.result.find(" TTL: ") != std::string::npos) {
+               line.result.starts_with("ok") &&
+               has_ttl(line) == has_ttl(lines_[*program.renewal])) {
       Repeat(*program.renewal, line);
     } else {
       program.renewal = line.result.starts_with("ok") ? std::optional(lines_.size()) : std::nullopt;
@@ -272,6 +287,13 @@ class ProgramLineReader {
 };
 
 }  // namespace
+
+bool ProgramLine::is_of_watch() const {
+  std::string_view text = what;
+  TakePrefix(text, "gets ");
+  return text.starts_with("Watch.Watch ") || text.starts_with("/v3/watch ") ||
+         text.starts_with(kEndOfWatch);
+}
 
 std::string ProgramLine::Outcome() const {
   return times == 1 ? result : Cat(result, " (", times, " times, until ", SecondsText(end_ns), ")");

@@ -35,6 +35,8 @@ struct ProgramLine {
   std::int64_t end_ns = 0;  // of its last repetition, or of a pause
   std::uint64_t times = 1;
 
+  // It creates an etcd watch, is an event of one, or ends one.
+  bool is_of_watch() const;
   // The result, and how often it came.
   std::string Outcome() const;
   // `focus`: the group that needs no name.

@@ -2,6 +2,8 @@
 //
 // Model: of the programs' lines, faults and commands that failed or whose outcome is unknown come first. Then come the
 //   lines around those, and then the last ones. The values of a key are chosen in the same way, around the notable ones.
+//   If lines have to be left out, those of the suspects get a section of their own, which comes first. Suspects are the
+//   programs that the failure names (sim/machine/key_history.h), or else those that watch its keys.
 #pragma once
 #include <cstddef>
 #include <string>

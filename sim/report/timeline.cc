@@ -183,6 +183,11 @@ std::string DescribeEntry(std::string_view json) {
   return JoinTexts(parts, ", ");
 }
 
+std::string Timeline::NameOfClient(const std::string& label) const {
+  const auto found = std::ranges::find(programs, label, &TracedProgram::label);
+  return found == programs.end() ? label : found->Name();
+}
+
 void TimelineReader::AddLine(std::string_view line) {
   const std::string_view event = TakeWord(line);
   const std::string_view seconds = TakeWord(line);
@@ -220,6 +225,11 @@ bool TimelineReader::AddConclusion(std::string_view first, std::string_view rest
     timeline_.warnings.emplace_back(rest);
   } else if (first == "key") {
     timeline_.keys.push_back({std::string(TakeWord(rest)), std::string(rest)});
+  } else if (first == "named" && !timeline_.keys.empty()) {
+    timeline_.keys.back().is_named = true;
+  } else if (first == "program") {
+    timeline_.programs.push_back(
+        {std::string(TakeWord(rest)), TakeWord(rest) == "1", std::string(rest)});
   } else if (first == "value" && !timeline_.keys.empty()) {
     timeline_.keys.back().values.push_back(
         {ParseSeconds(TakeWord(rest)), ParseSeconds(TakeWord(rest)), TakeWord(rest) == "1",

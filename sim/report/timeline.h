@@ -89,6 +89,14 @@ struct KeyHistory {
   std::string group;
   std::string key;  // in quotes
   std::vector<KeyValue> values = {};
+  bool is_named = false;  // by the failure's message
+};
+struct TracedProgram {
+  std::string label;  // "c5"
+  bool is_suspect = false;
+  std::string role = {};  // "service 1", "the check"
+
+  std::string Name() const { return role + " (" + label + ")"; }
 };
 
 using NodeStates =
@@ -99,13 +107,17 @@ struct Timeline {
   std::uint64_t dropped_steps = 0;
   NodeStates first_states;  // before `steps`
   NodeStates last_states;
-  std::deque<FaultSpan> faults;       // by their beginning
-  std::deque<ClientSpan> operations;  // likewise
-  std::vector<KeyHistory> keys;       // that explain how a run of programs ended
-  std::vector<std::string> warnings;  // about those programs
+  std::deque<FaultSpan> faults;         // by their beginning
+  std::deque<ClientSpan> operations;    // likewise
+  std::vector<KeyHistory> keys;         // that explain how a run of programs ended
+  std::vector<std::string> warnings;    // about those programs
+  std::vector<TracedProgram> programs;  // by number
   GroupNames names;
   std::uint32_t nodes = 0;
   bool has_programs = false;
+
+  // "service 1 (c5)" for "c5", if that is a program.
+  std::string NameOfClient(const std::string& label) const;
 };
 
 // The pairs of a state after its role: {"term", "2"}, {"commit", "7"}, …

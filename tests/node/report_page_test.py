@@ -140,6 +140,7 @@ class ReportPageTest(unittest.TestCase):
         self.assertIn(MARKUP, self.texts('#outputs pre')[0])
         self.assertRegex(self.texts('#keys tr')[0], r'c0\t"</script>.*\texpires at')
         self.assertTrue(self.browser.evaluate('laneTop(1) > AXIS + 2 * ROW'))
+        self.assertEqual(self.browser.evaluate('rows[0].label'), 'client 0 (c0)')
         self.enter('list', 'all')
         listed = self.texts('#steps tr')
         self.assertEqual(len(listed), 3, listed)
