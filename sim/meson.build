@@ -195,6 +195,7 @@ sim_batches = {
     'client/program_state.cc',
     'client/programs.cc',
     'client/request_figures.cc',
+    'client/service_signals.cc',
     'client/sim_commands.cc',
     'client/workload.cc',
     'faults/administrator.cc',

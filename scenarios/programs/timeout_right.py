@@ -18,6 +18,8 @@ def call(command: str) -> str | None:
         link.close()
         link = connect()
         return None
+    except ConnectionError:
+        reply = ''
     if not reply:
         link = connect()
     return reply.split()[1] if reply.startswith('$') and not reply.startswith('$-1') else None

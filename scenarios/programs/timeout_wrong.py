@@ -16,6 +16,8 @@ def call(command: str) -> str | None:
         reply = link.recv(1000).decode()
     except TimeoutError:
         return None
+    except ConnectionError:
+        reply = ''
     if not reply:
         link = connect()
     return reply.split()[1] if reply.startswith('$') and not reply.startswith('$-1') else None

@@ -189,6 +189,7 @@ RunArgs ParseTest(SubcommandReader& in) {
           {"--setup", &args.programs.setup, kNotEmpty},
           {"--check", &args.programs.check, kNotEmpty},
           {"--kill", &args.programs.kills},
+          {"--restart", &args.programs.restarts},
           {"--refuse", &args.programs.refuses},
           {"--silence", &args.programs.silences},
           {"--concurrent", &args.programs.is_concurrent},
@@ -201,7 +202,7 @@ RunArgs ParseTest(SubcommandReader& in) {
   in.Require(args.programs.has_programs(), "test",
              "needs --client COMMAND or --service COMMAND, the program to test");
   in.Require(in.Has("--client") || clients == 0, "--clients", "needs --client");
-  for (const char* const option : {"--services", "--ready"})
+  for (const char* const option : {"--services", "--ready", "--restart"})
     in.Require(in.Has("--service") || !in.Has(option), option, "needs --service");
   for (const std::string& path : args.paths) {
     in.Require(!path.ends_with(".py") && !path.ends_with(".js") && !path.ends_with(".sh"), path,

@@ -50,7 +50,8 @@ replay without the programs.
   --ready COMMAND   is repeated for each instance until it succeeds; by default, an instance is ready when it listens
   --setup COMMAND   runs first, before the faults
   --check COMMAND   runs last, when the clients have exited and the cluster has healed
-  --kill            kill clients and services just before or after a command, and start them again
+  --kill            kill clients just before or after a command, and services at any time, and start them again
+  --restart         send SIGTERM to one service after the other, also during faults, and start each again when it exits
   --refuse          refuse connections for some seconds, as a node does while it restarts
   --silence         let connections fall silent for good, so that only a timeout ends the wait
   --concurrent      a seed need not repeat; automatic for a run with etcd, or with commands in flight at once
@@ -58,11 +59,11 @@ replay without the programs.
   --date DATE       when the programs start, like 2030-12-31T23:59:30Z, or now: the real date of each run (default: the
                     real date of the suite's start, or that of a recorded run; now for Go and static programs)
   --no-preload      leave the programs' clocks and random bytes alone
-  --program-timeout S   a program hangs after S seconds of real time without a command (default 10)
+  --program-timeout S   a program hangs after S seconds of real time without a command, also while it starts (default 10)
   --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,
                     reset connections, lost replies, held commands and paused clients), application_eventual (the same
                     in an eventual namespace), application_switch (with mode switches) or application_harsh (with
-                    kills, refused and silent connections, and commands that arrive after their connection was reset)
+                    kills, restarts, refused and silent connections, and commands that arrive after a reset)
   --seeds N, --first-seed S, -j N, --shard I/N, --fail-fast, --strict, --time-limit S, --run-limit S, --json FILE,
   --junit FILE, --shrink S (default 60), --out DIR, --verbose, --quiet, --ignore-check ID[,ID...],
   --without PATH[,PATH...]   as for run
@@ -70,7 +71,7 @@ replay without the programs.
 environment of a program
   QUORATE_URL       redis://127.0.0.1:PORT
   QUORATE_ETCD      http://127.0.0.1:PORT, with etcd's API on the same keys
-  QUORATE_RESTARTS  how often this client has been killed
+  QUORATE_RESTARTS  how often this client or service has been started again
   QUORATE_CLIENT    its number, from 0; QUORATE_CLIENTS is the number of clients
   QUORATE_PORTS     the services' ports on 127.0.0.1, with commas; QUORATE_SERVICES is their number
   PORT              of a service: its own; QUORATE_SERVICE is its number, from 0

@@ -14,8 +14,8 @@ struct FaultGroup {
   std::string_view many;
   FaultClass fault_class;
   std::vector<std::string_view> counters = {};  // of faults that are not actions
-  bool is_expected = false;  // applications meet it, so a suite says if it lacks it
   std::string_view option = {};
+  bool needs_services = false;
 
   bool Includes(std::string_view counter) const {
     // The disk counts these two itself.
@@ -29,16 +29,22 @@ std::vector<FaultGroup> FaultGroups() {
   using enum FaultClass;
   // clang-format off
   return {
-      {"lost reply", "lost replies", kNone, {"programs.lost_reply"}, true},
-      {"lost request", "lost requests", kNone, {"programs.lost_request"}, true},
+      {"lost reply", "lost replies", kNone, {"programs.lost_reply"}},
+      {"lost request", "lost requests", kNone, {"programs.lost_request"}},
+      {"TCP reset", "TCP resets", kNone, {"programs.reset"}},
+      {"lost idle connection", "lost idle connections", kNone, {"programs.idle_close"}},
       {"delayed request", "delayed requests", kNone,
-       {"programs.hold", "programs.late_request"}, true},
-      {"client pause", "client pauses", kNone, {"programs.pause"}, true},
-      {"client kill", "client kills", kNone, {"programs.kill"}, true, "--kill"},
-      {"connection refusal", "connection refusals", kNone, {"programs.refuse"}, true, "--refuse"},
-      {"silent connection", "silent connections", kNone, {"programs.silence"}, true, "--silence"},
-      {"partition", "partitions", kPartition, {}, true},
-      {"node crash", "node crashes", kCrash, {}, true},
+       {"programs.hold", "programs.late_request"}},
+      {"client pause", "client pauses", kNone, {"programs.pause"}},
+      {"client kill", "client kills", kNone, {"programs.kill"}, "--kill"},
+      {"service restart by SIGTERM", "service restarts by SIGTERM", kNone,
+       {"programs.sigterm"}, "--restart", true},
+      {"service kill between commands", "service kills between commands", kNone,
+       {"programs.sigkill"}, "--kill", true},
+      {"connection refusal", "connection refusals", kNone, {"programs.refuse"}, "--refuse"},
+      {"silent connection", "silent connections", kNone, {"programs.silence"}, "--silence"},
+      {"partition", "partitions", kPartition},
+      {"node crash", "node crashes", kCrash},
       {"node pause", "node pauses", kPause},
       {"dropped message", "dropped messages", kNone,
        {"network.drop", "network.overflow", "network.corrupt"}},
@@ -74,15 +80,18 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
     for (const auto& [name, times] : summary.injected()) count += kind.Includes(name) ? times : 0;
     if (count > 0) {
       faults.injected.push_back(Counted(count, kind.one, kind.many));
-    } else if (kind.is_expected) {
+    } else if (!kind.needs_services || has_option("--service")) {
       const bool has_remedy = !kind.option.empty() && !has_option(kind.option);
       faults.missing.push_back(Cat(kind.many, has_remedy ? Cat(" (add ", kind.option, ")") : ""));
     }
   }
   if (const auto changes = summary.marks().find("leader.changed"); changes != summary.marks().end())
     faults.injected.push_back(Counted(changes->second.times, "leader change"));
-  if (const std::uint64_t switches = CountIn(operations, "mode_switched"); switches > 0)
+  if (const std::uint64_t switches = CountIn(operations, "mode_switched"); switches > 0) {
     faults.injected.push_back(Counted(switches, "mode switch", "mode switches"));
+  } else {
+    faults.missing.emplace_back("mode switches");
+  }
   const bool has_real_clock = CountIn(operations, "programs.on_real_clock") > 0;
   if (const std::uint64_t timeouts = CountIn(operations, "programs.gave_up"); timeouts > 0) {
     faults.injected.push_back(Counted(timeouts, "client timeout"));
@@ -95,9 +104,13 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
   if (CountIn(operations, "programs.paced") > 0)
     faults.impossible.emplace_back(
         "the same run from the same seed, because it is paced by real time");
-  faults.impossible.insert(faults.impossible.end(),
-                           {"thread switches between commands", "a wrong clock on a client",
-                            "faults of local files and of other services"});
+  if (has_real_clock || CountIn(operations, "programs.paced") > 0)
+    faults.impossible.emplace_back("a send that fails right after a reply");
+  faults.impossible.insert(
+      faults.impossible.end(),
+      {"thread switches between commands", "a wrong clock on a client", "a reply that is cut short",
+       "a connect that times out", "SIGTERM to a client", "faults of connections between programs",
+       "faults of local files and of other services"});
   return faults;
 }
 

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -119,7 +120,8 @@ void ProcessHost::SetTime(std::int64_t now_ns) {
 void ProcessHost::BeginTurn(std::uint32_t program, std::int64_t now_ns) {
   SetTime(now_ns);
   std::unique_ptr<ProcessProgram>& running = programs_[program].running;
-  if (running && running->has_exited()) {  // the probe runs twice
+  if (running && running->has_exited()) {  // the probe runs twice, and a service restarts
+    if (program >= FirstService(config_.clients)) ++programs_[program].restarts;
     programs_[program].connections = running->next_connection();
     running.reset();
   }
@@ -145,11 +147,57 @@ std::string ProcessHost::CommandOf(ProgramRole role) const {
 
 ProgramAction ProcessHost::AwaitPorts() {
   for (std::uint32_t i = 0; i < ports_.size(); ++i) {
-    const Program& service = programs_[FirstService(config_.clients) + i];
-    if (now_ns_ < service.started_ns + kMaxTimeToListen.ns && !ports_[i].has_listener())
+    const std::uint32_t service = FirstService(config_.clients) + i;
+    if (!LookAtPort(service) && now_ns_ < programs_[service].started_ns + kMaxTimeToListen.ns)
       return ProgramWait{now_ns_ + kPortProbeInterval.ns};
   }
   return ProgramStep();
+}
+
+bool ProcessHost::LookAtPort(std::uint32_t program) {
+  const std::uint32_t first = FirstService(config_.clients);
+  const bool listens =
+      program >= first && program - first < ports_.size() && ports_[program - first].has_listener();
+  programs_[program].has_listened |= listens;
+  return listens;
+}
+
+std::string ProcessHost::DescribeOtherPorts(std::uint32_t service) const {
+  const std::unique_ptr<ProcessProgram>& running = programs_.at(service).running;
+  const std::uint16_t own = ports_[service - FirstService(config_.clients)].number();
+  const std::set<std::uint16_t> ports =
+      running ? running->ListeningPorts() : std::set<std::uint16_t>();
+  if (ports.empty()) return "";
+  if (ports.contains(own)) return Cat("listens on its PORT, ", own, ", but not at 127.0.0.1");
+  return Cat("listens on port ", absl::StrJoin(ports, " and "), ", not on its PORT, ", own);
+}
+
+std::optional<ProgramStep> ProcessHost::Diagnose(std::uint32_t program) {
+  const std::uint32_t first = FirstService(config_.clients);
+  const ProcessProgram* const failed = programs_[program].running.get();
+  if (failed == nullptr || program == config_.clients) return std::nullopt;
+  // Then the others may be daemons, which need no port.
+  bool has_any_listened = false;
+  for (std::uint32_t i = 0; i < ports_.size(); ++i)
+    has_any_listened |= LookAtPort(first + i) || programs_[first + i].has_listened;
+  for (std::uint32_t i = 0; i < ports_.size(); ++i) {
+    if (programs_[first + i].has_listened) continue;
+    std::string what = DescribeOtherPorts(first + i);
+    const std::optional<bool> was_refused = failed->WasRefusedAt(ports_[i].number());
+    // Two instances cannot share a fixed port, so the second one exits at its start.
+    const bool may_collide =
+        program >= first && now_ns_ < programs_[program].started_ns + kMaxTimeToListen.ns;
+    if (what.empty() ? was_refused != true : was_refused == false && !may_collide) continue;
+    if (what.empty())
+      what =
+          Cat("does not listen on its PORT, ", ports_[i].number(),
+              commands_.ready.empty() ? "; if it needs more than 5 s to start, give --ready" : "");
+    const bool is_to_blame = was_refused == true && !has_any_listened && program < first;
+    return ProgramStep{.program = is_to_blame ? first + i : program,
+                       .kind = ProgramStep::Kind::kDiagnosis,
+                       .output = is_to_blame ? what : Cat("service ", i, " ", what)};
+  }
+  return std::nullopt;
 }
 
 absl::StatusOr<ProgramAction> ProcessHost::Next(std::uint32_t program) {
@@ -208,6 +256,7 @@ void ProcessHost::Refuse(std::uint32_t number, std::int64_t until_ns) {
 }
 
 void ProcessHost::Deliver(std::uint32_t program, const ProgramInput& input) {
+  if (input.terminates) LookAtPort(program);
   programs_.at(program).running->Deliver(input);
 }
 
@@ -215,6 +264,7 @@ void ProcessHost::Freeze(std::uint32_t program) { programs_.at(program).running-
 
 ProgramStep ProcessHost::Kill(std::uint32_t number, std::int64_t now_ns) {
   SetTime(now_ns);
+  LookAtPort(number);
   Program& program = programs_[number];
   const std::unique_ptr<ProcessProgram> running = std::move(program.running);
   if (running == nullptr) return {};

@@ -29,6 +29,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   void Freeze(std::uint32_t program) override;
   ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) override;
   void Refuse(std::uint32_t program, std::int64_t until_ns) override;
+  std::optional<ProgramStep> Diagnose(std::uint32_t program) override;
   std::vector<std::uint32_t> TakeWoken() override;
 
  private:
@@ -38,6 +39,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
     std::uint32_t connections = 0;  // before the last restart
     std::int64_t refused_until_ns = 0;
     std::int64_t started_ns = 0;
+    bool has_listened = false;  // on its port, at any look so far
   };
 
   bool are_linked() const override;
@@ -48,6 +50,10 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   std::string CommandOf(ProgramRole role) const;
   // The probe without --ready.
   ProgramAction AwaitPorts();
+  // Whether a service listens on its port now.
+  bool LookAtPort(std::uint32_t program);
+  // Of a service that does not; empty: it listens on no other port either.
+  std::string DescribeOtherPorts(std::uint32_t service) const;
   absl::Status AddServices(std::uint32_t number, SupervisedProcess::Environment& environment);
   absl::Status Start(std::uint32_t number, const std::string& command);
 

@@ -61,7 +61,7 @@ void ProcessProgram::BeginTurn(std::int64_t now_ns) {
 }
 
 void ProcessProgram::Freeze() {
-  if ((pace_ || peers_.are_linked()) && !std::exchange(is_stopped_, true)) tree_.SignalAll(SIGSTOP);
+  if ((pace_ || peers_.are_linked()) && !std::exchange(is_stopped_, true)) tree_.Stop();
 }
 
 void ProcessProgram::FollowClock(std::int64_t now_ns) {
@@ -79,9 +79,26 @@ void ProcessProgram::Deliver(const ProgramInput& input) {
   is_settled_ = false;
 }
 
+void ProcessProgram::SendInputs() {
+  if (!sockets_.has_unsent_bytes() && sockets_.EndConnections()) is_settled_ = false;
+  if (sockets_.has_pending_end() && clock_ && !pace_) clock_->HoldReaders();
+  sockets_.Flush();
+}
+
+bool ProcessProgram::EndConnections() {
+  const bool has_ended_any = sockets_.EndConnections();
+  return (clock_ && clock_->ReleaseReaders()) || has_ended_any;
+}
+
+std::optional<bool> ProcessProgram::WasRefusedAt(std::uint16_t port) const {
+  if (clock_ && clock_->WasRefusedAt(port)) return true;
+  return has_real_clock_ ? std::nullopt : std::optional(false);
+}
+
 absl::StatusOr<ProgramAction> ProcessProgram::Next() {
+  SendInputs();
   // Only now, so that it finds its replies before it finds that its timeouts have passed.
-  if (std::exchange(is_stopped_, false)) tree_.SignalAll(SIGCONT);
+  if (std::exchange(is_stopped_, false)) tree_.Continue();
   const Clock::time_point begun = Clock::now();
   last_active_ = begun;
   poll_interval_ = kFirstPollInterval;
@@ -103,6 +120,7 @@ absl::StatusOr<ProgramAction> ProcessProgram::Next() {
 }
 
 std::optional<ProgramAction> ProcessProgram::TryPaced() {
+  EndConnections();
   if (clock_ && clock_->has_due_timer()) clock_->Fire(tree_.TakeLook());
   // All that it sent before its exit comes first.
   const bool has_news = Poll({});
@@ -114,6 +132,7 @@ std::optional<ProgramAction> ProcessProgram::TryPaced() {
 
 std::optional<ProgramAction> ProcessProgram::TryNext(Clock::duration waited) {
   if (!is_settled_) is_settled_ = Settle(waited);
+  if (is_settled_ && EndConnections()) is_settled_ = false;
   if (NeedsPacing()) StartPacing();
   if (!is_settled_ || pace_) return std::nullopt;
   if (std::optional<ProgramAction> step = TakeStep()) return step;
@@ -159,10 +178,12 @@ bool ProcessProgram::Settle(Clock::duration waited) {
   if (std::exchange(cpu_ns_, look.cpu_ns) != look.cpu_ns) last_active_ = Clock::now();
   has_real_clock_ = !clock_ || look.has_real_clock || (has_real_clock_ && !look.is_idle);
   if (look.is_idle)
-    return !Poll({}) && !peers_.SettleOthers(this) && !(clock_ && clock_->Fire(look));
-  if (has_real_clock_ && has_work && waited > kMaxSettlingOnRealClock) return true;
+    return !Poll({}) && !EndConnections() && !peers_.SettleOthers(this) &&
+           !(clock_ && clock_->Fire(look));
+  const bool is_awaited = has_work || sockets_.has_pending_end();
+  if (has_real_clock_ && is_awaited && waited > kMaxSettlingOnRealClock) return true;
   const bool has_timer = clock_ && clock_->timers().first_ns;
-  if (!has_real_clock_ && (has_work || has_timer || lingers_) &&
+  if (!has_real_clock_ && (is_awaited || has_timer || lingers_) &&
       waited > std::chrono::milliseconds(commands_.timeout_s * 500))
     StartPacing();
   if (has_work) Poll(poll_interval_);
@@ -236,11 +257,17 @@ absl::Status ProcessProgram::CheckLimits(Clock::duration waited) const {
   return absl::DeadlineExceededError(
       Cat("hangs: it has neither sent a command nor exited for ",
           (waited < timeout ? timeout * kTimeoutsForTimers : timeout).count(), " s of real time; ",
-          next_connection() == first_connection_
-              ? "it has not connected to QUORATE_URL or QUORATE_ETCD"
-              : "close its connections at the end, raise --program-timeout, or start a daemon with "
-                "--service",
-          OutputHint()));
+          HangHint(), OutputHint()));
+}
+
+std::string ProcessProgram::HangHint() const {
+  if (role_ == ProgramRole::kService)
+    return "if it is slow to start, or computes for that long, raise --program-timeout";
+  if (next_connection() == first_connection_)
+    return "it has not connected to QUORATE_URL or QUORATE_ETCD; if it is slow to start, raise "
+           "--program-timeout";
+  return "close its connections at the end, raise --program-timeout, or start a daemon with "
+         "--service";
 }
 
 bool ProcessProgram::Poll(Clock::duration timeout) {

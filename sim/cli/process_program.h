@@ -6,6 +6,8 @@
 //   Paced: the turn ends at once, and the next one waits until real time has caught up. A program is paced on request, or if
 //   it uses etcd with a real clock, or if it never stops computing.
 //   So is one with a real clock that has peers, or meets a refusal or silence.
+//   A connection that ends together with a reply ends when the program is blocked. The library blocks it right after it has
+//   read the reply, so no race decides which of its calls fails.
 //   Programs that can reach each other settle together, and one that another has woken gets the next turn.
 // Limits: `timeout_s` of real time for a step; output, of which the end is kept.
 #pragma once
@@ -13,6 +15,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -55,6 +58,9 @@ class ProcessProgram {
   bool has_settled_peers() const { return clock() == ProgramClock::kSimulated && !exit_code_; }
   bool needs_turn() const { return is_woken_ || (pace_ && !has_exited_); }
   ProcessSockets& sockets() { return sockets_; }
+  // nullopt: it is not known, because the program runs without the library.
+  std::optional<bool> WasRefusedAt(std::uint16_t port) const;
+  std::set<std::uint16_t> ListeningPorts() const { return tree_.ListeningPorts(); }
 
   // Outside its turns. Timers fire only in what it has left running after its exit.
   void FollowClock(std::int64_t now_ns);
@@ -68,6 +74,9 @@ class ProcessProgram {
     std::int64_t simulated_ns = 0;
   };
 
+  void SendInputs();
+  // Returns whether the program may have been woken.
+  bool EndConnections();
   // nullopt: look again.
   std::optional<ProgramAction> TryNext(Clock::duration waited);
   std::optional<ProgramAction> TryPaced();
@@ -86,6 +95,7 @@ class ProcessProgram {
   bool Poll(Clock::duration timeout);
   void ReadOutput();
   std::string OutputHint() const;
+  std::string HangHint() const;
 
   const ProgramCommands& commands_;
   ProcessPeers& peers_;

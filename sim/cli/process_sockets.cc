@@ -1,5 +1,9 @@
 #include "sim/cli/process_sockets.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -68,10 +72,29 @@ void ProcessSockets::Connection::Parse() {
   if (request.empty()) arrived.erase(0, std::exchange(taken, 0));
 }
 
-// Closing would also discard the replies that the program has not read yet, or not, depending on timing.
 void ProcessSockets::Connection::Flush() {
   is_broken = is_broken || !stream.Flush();
-  if (is_reset && stream.queued() == 0) EndSending(stream.fd());
+  // After a protocol error the program may still be sending, so closing would reset or not, depending on timing.
+  if (is_reset && pending_end == ConnectionEnd::kNone && stream.queued() == 0)
+    EndSending(stream.fd());
+}
+
+bool ProcessSockets::Connection::TryEnd() {
+  if (pending_end == ConnectionEnd::kNone) return false;
+  const int fd = stream.fd().get();
+  // A reset discards what the kernel has not sent. What has arrived stays readable.
+  int unsent = 0;
+  ioctl(fd, SIOCOUTQNSD, &unsent);
+  if (!is_broken && !has_ended && (stream.queued() > 0 || unsent > 0)) return false;
+  if (std::exchange(pending_end, ConnectionEnd::kNone) == ConnectionEnd::kReset) {
+    const linger at_once{.l_onoff = 1, .l_linger = 0};
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+  } else {
+    recv(fd, nullptr, INT32_MAX, MSG_TRUNC | MSG_DONTWAIT);  // unread bytes would cause a reset
+  }
+  stream.Close();
+  has_ended = is_broken = true;
+  return true;
 }
 
 void ProcessSockets::AddPolled(std::vector<pollfd>& polled) const {
@@ -110,6 +133,7 @@ std::optional<ProgramStep> ProcessSockets::TakeStep(Closes closes) {
                                  Connection& connection) -> std::optional<ProgramStep> {
     if (connection.is_busy || connection.request.empty()) return std::nullopt;
     current_ = number;
+    connection.is_used = true;
     connection.is_busy = !connection.is_etcd;
     ProgramStep step{
         .kind = connection.is_etcd ? ProgramStep::Kind::kEtcdBytes : ProgramStep::Kind::kCommand,
@@ -141,15 +165,39 @@ std::optional<ProgramStep> ProcessSockets::TakeStep(Closes closes) {
 }
 
 void ProcessSockets::Deliver(const ProgramInput& input) {
-  const auto found = connections_.find(input.connection);
-  if (found == connections_.end()) return;
-  Connection& connection = found->second;
-  connection.stream.out().append(input.bytes);
-  connection.is_busy = false;
-  connection.is_silent |= input.silences;
-  connection.is_reset |= input.resets;
-  connection.Flush();
-  connection.Parse();
+  const bool is_for_unused = input.connection == ProgramInput::kUnusedConnections;
+  for (auto& [number, connection] : connections_) {
+    if (is_for_unused ? connection.is_used : number != input.connection) continue;
+    connection.stream.out().append(input.bytes);
+    connection.is_busy = false;
+    connection.is_silent |= input.silences;
+    if (input.end != ConnectionEnd::kNone && !std::exchange(connection.is_reset, true))
+      connection.pending_end = input.end;
+    connection.Parse();
+  }
+}
+
+void ProcessSockets::Flush() {
+  for (auto& [number, connection] : connections_) {
+    if (connection.stream.queued() > 0) connection.Flush();
+  }
+}
+
+bool ProcessSockets::EndConnections() {
+  bool has_ended_any = false;
+  for (auto& [number, connection] : connections_) has_ended_any |= connection.TryEnd();
+  return has_ended_any;
+}
+
+bool ProcessSockets::has_pending_end() const {
+  return std::ranges::any_of(
+      connections_, [](const auto& one) { return one.second.pending_end != ConnectionEnd::kNone; });
+}
+
+bool ProcessSockets::has_unsent_bytes() const {
+  return std::ranges::any_of(connections_, [](const auto& one) {
+    return !one.second.is_broken && one.second.stream.queued() > 0;
+  });
 }
 
 void ProcessSockets::Refuse() {

@@ -1,6 +1,7 @@
 // sim/cli/process_sockets.h — the two loopback ports of one program, and its connections to them.
 //
 // Model: a Redis connection yields one command, and the next one after an input. An etcd connection yields what has arrived.
+//   A connection ends by a real FIN or RST, so that every way of using a socket sees what it would see with a node.
 // Limits: open connections; unread replies and incomplete commands.
 #pragma once
 #include <poll.h>
@@ -39,7 +40,13 @@ class ProcessSockets {
   // Whether a connection that is closed while it awaits a reply is reported at once, or first runs its commands alone.
   enum class Closes : std::uint8_t { kAtOnce, kAfterReply };
   std::optional<ProgramStep> TakeStep(Closes closes);
+  // Its bytes leave with `Flush`, and its end with `EndConnections`.
   void Deliver(const ProgramInput& input);
+  void Flush();
+  // Ends those that are due and have sent all their bytes. Returns whether there was any.
+  bool EndConnections();
+  bool has_pending_end() const;
+  bool has_unsent_bytes() const;
   void Refuse();
   void EndRefusal();
   // It refuses connections, or one is silent.
@@ -57,6 +64,7 @@ class ProcessSockets {
   struct Connection {
     void Parse();
     void Flush();
+    bool TryEnd();
 
     Stream stream;
     bool is_etcd = false;
@@ -67,8 +75,10 @@ class ProcessSockets {
     bool is_busy = false;
     bool has_ended = false;  // the program sends no more
     bool is_broken = false;  // it reads no more
-    bool is_reset = false;
+    bool is_used = false;    // it has yielded a step
+    bool is_reset = false;   // what the program sends is discarded
     bool is_silent = false;
+    ConnectionEnd pending_end = ConnectionEnd::kNone;
   };
 
   std::array<Fd, 2> listeners_;

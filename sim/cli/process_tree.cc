@@ -42,11 +42,15 @@ std::int64_t CpuTimeOf(pid_t process) {
   return used.tv_sec * 1'000'000'000 + used.tv_nsec;
 }
 
-bool IsThreadAsleep(pid_t process, pid_t thread) {
+// 0: it is gone.
+char StateOfThread(pid_t process, pid_t thread) {
   const std::string stat = ReadProcFile(PathOfThread(process, thread, "stat"));
   const std::size_t name_end = stat.rfind(") ");
-  if (name_end == std::string::npos) return false;
-  const char state = stat[name_end + 2];
+  return name_end == std::string::npos ? '\0' : stat[name_end + 2];
+}
+
+bool IsThreadAsleep(pid_t process, pid_t thread) {
+  const char state = StateOfThread(process, thread);
   if (state == 'Z' || state == 'T') return true;
   // A thread is marked as asleep a little before it is, and may be preempted in between.
   return state == 'S' &&
@@ -82,12 +86,12 @@ bool ProcessTree::IsSupported() {
   return access(PathOfThread(getpid(), getpid(), "children").c_str(), R_OK) == 0;
 }
 
-bool ProcessTree::List(std::map<pid_t, std::int64_t>& cpu_ns, Threads& threads) const {
+bool ProcessTree::List(CpuTimes& cpu_ns, Threads& threads) const {
   bool is_whole = true;
   for (std::vector<pid_t> pending = {root_}; !pending.empty();) {
     const pid_t process = pending.back();
     pending.pop_back();
-    cpu_ns[process] = CpuTimeOf(process);
+    cpu_ns.emplace_back(process, CpuTimeOf(process));
     const auto add = [&](pid_t thread) {
       threads[thread] = process;
       const std::string children = ReadProcFile(PathOfThread(process, thread, "children"));
@@ -110,42 +114,95 @@ bool ProcessTree::List(std::map<pid_t, std::int64_t>& cpu_ns, Threads& threads) 
 
 ProcessTree::Look ProcessTree::TakeLook() {
   Look look;
-  std::map<pid_t, std::int64_t> cpu_ns;
+  CpuTimes cpu_ns;
   look.is_idle =
       List(cpu_ns, look.threads) &&
       std::ranges::all_of(look.threads,
                           [](const auto& one) { return IsThreadAsleep(one.second, one.first); }) &&
       std::ranges::all_of(cpu_ns,
                           [](const auto& one) { return CpuTimeOf(one.first) == one.second; });
-  std::erase_if(executables_, [&](const auto& one) { return !cpu_ns.contains(one.first); });
+  std::erase_if(executables_, [&](const auto& one) { return !look.threads.contains(one.first); });
   for (const auto& [process, used_ns] : cpu_ns) {
     look.cpu_ns += used_ns;
-    if (process != root_) look.has_real_clock |= HasRealClock(process, look.is_idle);
+    if (process != root_) AddClockOf(process, look);
   }
   return look;
 }
 
-bool ProcessTree::HasRealClock(pid_t process, bool is_idle) {
+void ProcessTree::AddClockOf(pid_t process, Look& look) {
   const std::string link = Cat("/proc/", process, "/exe");
   std::error_code error;
   const std::string path = std::filesystem::read_symlink(link, error).string();
-  if (error) return false;  // it has exited
+  if (error) return;  // it has exited
+  // These lack the library, but only change the user and execute the program.
+  if (path.ends_with("/gosu") || path.ends_with("/su-exec")) {
+    look.is_idle = false;
+    return;
+  }
   Executable& known = executables_[process];
   if (known.path != path) known = {path, IsGoOrStatic(link)};
-  if (is_idle && !known.bypasses_library && !std::exchange(known.is_mapping_known, true)) {
+  if (look.is_idle && !known.bypasses_library && !std::exchange(known.is_mapping_known, true)) {
     const std::string mappings = ReadProcFile(Cat("/proc/", process, "/maps"));
     known.bypasses_library = mappings.find(mapping_) == std::string::npos;
   }
-  return known.bypasses_library;
+  look.has_real_clock |= known.bypasses_library;
+}
+
+std::set<std::uint16_t> ProcessTree::ListeningPorts() const {
+  constexpr std::size_t kAddressColumn = 1;
+  constexpr std::size_t kStateColumn = 3;
+  constexpr std::size_t kInodeColumn = 9;
+  std::set<std::string> files;
+  for (const pid_t process : Processes()) {
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(Cat("/proc/", process, "/fd"), error), end;
+         !error && at != end; at.increment(error))
+      files.insert(std::filesystem::read_symlink(*at, error).string());
+  }
+  std::set<std::uint16_t> ports;
+  const std::string table = ReadProcFile("/proc/net/tcp") + ReadProcFile("/proc/net/tcp6");
+  for (const auto line : absl::StrSplit(table, '\n')) {
+    const std::vector<std::string> row = absl::StrSplit(line, ' ', absl::SkipEmpty());
+    if (row.size() <= kInodeColumn || row[kStateColumn] != "0A" ||
+        !files.contains(Cat("socket:[", row[kInodeColumn], "]")))
+      continue;
+    const std::string port = row[kAddressColumn].substr(row[kAddressColumn].find(':') + 1);
+    ports.insert(static_cast<std::uint16_t>(std::strtol(port.c_str(), nullptr, 16)));
+  }
+  return ports;
+}
+
+std::vector<pid_t> ProcessTree::Processes() const {
+  CpuTimes cpu_ns;
+  Threads threads;
+  List(cpu_ns, threads);
+  std::vector<pid_t> processes;
+  for (const auto& one : cpu_ns) {
+    if (one.first != root_) processes.push_back(one.first);
+  }
+  return processes;
 }
 
 void ProcessTree::SignalAll(int signal) {
-  std::map<pid_t, std::int64_t> processes;
-  Threads threads;
-  List(processes, threads);
-  for (const auto& one : processes) {
-    if (one.first != root_) kill(one.first, signal);
+  for (const pid_t process : Processes()) kill(process, signal);
+}
+
+void ProcessTree::Stop() {
+  constexpr int kMaxLooks = 1'000;
+  for (const pid_t process : Processes()) {
+    kill(process, SIGSTOP);
+    for (int look = 0; look < kMaxLooks; ++look) {
+      const char state = StateOfThread(process, process);
+      if (state != 'R' && state != 'S') break;
+      usleep(50);
+    }
   }
+}
+
+void ProcessTree::Continue() {
+  std::vector<pid_t> processes = Processes();
+  std::ranges::reverse(processes);
+  for (const pid_t process : processes) kill(process, SIGCONT);
 }
 
 }  // namespace quorate::sim

@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace quorate::sim {
@@ -32,6 +34,11 @@ class ProcessTree {
 
   Look TakeLook();
   void SignalAll(int signal);
+  // SIGSTOP and SIGCONT, so that no parent sees its child stopped: `su` would then stop itself.
+  void Stop();
+  void Continue();
+  // Of TCP, on any address.
+  std::set<std::uint16_t> ListeningPorts() const;
 
  private:
   struct Executable {
@@ -40,9 +47,13 @@ class ProcessTree {
     bool is_mapping_known = false;
   };
 
+  using CpuTimes = std::vector<std::pair<pid_t, std::int64_t>>;  // parents before their children
+
   // Returns false if a process has gone meanwhile.
-  bool List(std::map<pid_t, std::int64_t>& cpu_ns, Threads& threads) const;
-  bool HasRealClock(pid_t process, bool is_idle);
+  bool List(CpuTimes& cpu_ns, Threads& threads) const;
+  // In that order, and without the root.
+  std::vector<pid_t> Processes() const;
+  void AddClockOf(pid_t process, Look& look);
 
   const pid_t root_;
   const std::string mapping_;

@@ -161,6 +161,7 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
       commands.timeout_s == ProgramCommands().timeout_s ? "" : Cat(commands.timeout_s));
   add("--date", commands.date_ms ? RenderProgramDate(*commands.date_ms) : "");
   if (commands.kills) options.emplace_back("--kill");
+  if (commands.restarts) options.emplace_back("--restart");
   if (commands.refuses) options.emplace_back("--refuse");
   if (commands.silences) options.emplace_back("--silence");
   if (commands.is_concurrent) options.emplace_back("--concurrent");

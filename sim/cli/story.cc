@@ -33,7 +33,8 @@ void DescribePrograms(const RunConfig& config, Conditions& conditions) {
   std::map<std::uint32_t, std::string> outputs;
   for (const ProgramStep& step : programs.steps) {
     commands += step.reply.empty() ? 0 : 1;
-    if (!step.output.empty()) outputs[step.program] += step.output;
+    if (!step.output.empty() && step.kind != ProgramStep::Kind::kDiagnosis)
+      outputs[step.program] += step.output;
   }
   for (auto& [program, text] : outputs) {
     conditions.outputs.push_back(
@@ -57,6 +58,7 @@ std::int64_t EndOfProgramFaults(const ProgramScript& programs) {
 
 // Whether the program got as far as the fault's command.
 bool WasReached(const ProgramFault& fault, const ProgramScript& programs) {
+  if (fault.is_signal()) return fault.at_ns <= EndOfProgramFaults(programs);
   // Moments that are no command have names in lower case.
   if (fault.command.empty() || fault.command[0] >= 'a') return true;
   const auto sent = std::ranges::count_if(programs.steps, [&](const ProgramStep& step) {
@@ -84,16 +86,20 @@ Conditions ConditionsOfScript(const RunConfig& config,
   }
   for (const std::string& item : ItemsOf(written, "deviations"))
     conditions.faults.push_back(DescribeEntry(item) + (next_is_needless() ? " (not needed)" : ""));
+  const ProgramScript& programs = config.script->programs;
+  std::vector<std::string> at_commands;
+  for (const ProgramFault& fault : programs.faults) {
+    const char* const remark = next_is_needless() ? " (not needed)" : "";
+    if (!WasReached(fault, programs)) continue;
+    const std::string text = DescribeFault(fault, programs) + remark;
+    if (fault.is_signal()) scheduled.emplace_back(fault.at_ns, text);
+    if (!fault.is_signal()) at_commands.push_back(text);
+  }
   std::stable_sort(scheduled.begin(), scheduled.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
   // Last, because a long list shows only its end, and these are the most likely cause.
-  const ProgramScript& programs = config.script->programs;
-  for (const ProgramFault& fault : programs.faults) {
-    const char* const remark = next_is_needless() ? " (not needed)" : "";
-    if (WasReached(fault, programs))
-      conditions.faults.push_back(DescribeFault(fault, programs) + remark);
-  }
+  conditions.faults.insert(conditions.faults.end(), at_commands.begin(), at_commands.end());
   for (const std::string& item : ItemsOf(written, "operations"))
     conditions.operations.push_back(DescribeEntry(item));
   if (config.has_programs()) {

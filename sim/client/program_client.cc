@@ -16,6 +16,7 @@ constexpr std::uint64_t kMaxSelfPacedPolls = 1'000;
 constexpr Duration kDefaultDeadline = Seconds(2 * 3'600);
 constexpr Duration kDefaultDeadlineWithServices = Seconds(600);
 constexpr Duration kShutdownTime = Seconds(30);
+constexpr int kExitCodeOfSigpipe = 141;
 constexpr int kExitCodeOfSigterm = 143;
 
 }  // namespace
@@ -34,17 +35,52 @@ void ProgramClient::Terminate() {
   CatchUp();
 }
 
+bool ProgramClient::Signal(const ProgramFault& signal) {
+  const bool kills = signal.kind == ProgramFault::Kind::kSigkill;
+  if (!state_.is_running || (kill_at_ns_ && !kills)) return false;
+  state_.timers_held_until_ns = 0;
+  if (kills) {
+    state_.restart_after_ns = signal.for_ns;
+    CatchUp();
+  } else {
+    down_for_ns_ = signal.for_ns;
+    Terminate();
+  }
+  return true;
+}
+
+bool ProgramClient::CheckShutdown() {
+  // The time for which a fault holds the service up does not count.
+  const std::int64_t due =
+      std::max(kill_at_ns_.value(), down_for_ns_ ? state_.faults_end_ns + kShutdownTime.ns : 0);
+  if (state_.shared.now() < due) {
+    if (due > kill_at_ns_) state_.SetTimer(ProgramTimer::kDeadline, due, 0, 0);
+    kill_at_ns_ = due;
+    return false;
+  }
+  if (!state_.lingers)
+    state_.context.warnings.emplace("a service still ran 30 s after SIGTERM, and was killed");
+  state_.restart_after_ns = down_for_ns_;
+  if (down_for_ns_) return true;
+  RecordEnd(ProgramStep::Kind::kRunning);
+  AbandonLinks("killed");
+  has_exited_ = true;
+  return true;
+}
+
+void ProgramClient::Restart(std::int64_t after_ns) {
+  const std::int64_t at = state_.shared.now() + after_ns;
+  kill_at_ns_.reset();
+  down_for_ns_.reset();
+  state_.is_idle = true;
+  state_.context.faults_end_ns = std::max(state_.context.faults_end_ns, at);
+  StartAt(at);
+}
+
 bool ProgramClient::CheckDeadlines() {
   const std::int64_t now = state_.shared.now();
   if (!state_.is_running) return false;
-  if (kill_at_ns_ && now >= *kill_at_ns_) {
-    if (!state_.lingers)
-      state_.context.warnings.emplace("a service still ran 30 s after SIGTERM, and was killed");
-    RecordEnd(ProgramStep::Kind::kRunning);
-    AbandonLinks("killed");
-    has_exited_ = true;
-    return true;
-  }
+  if (kill_at_ns_) return CheckShutdown();
   if (state_.is_server()) return false;
   const ProgramsConfig& config = state_.config.programs;
   const Duration usual = config.services > 0 ? kDefaultDeadlineWithServices : kDefaultDeadline;
@@ -112,6 +148,10 @@ bool ProgramClient::OnOwnTimer(ProgramTimer timer, std::uint32_t token) {
 }
 
 void ProgramClient::CatchUp() {
+  if (const ConnectionEnd end = std::exchange(state_.idle_end, {}); end != ConnectionEnd::kNone) {
+    for (const auto& [number, link] : links_) link->EndIfIdle(end);
+    state_.inbox.push_back({.connection = ProgramInput::kUnusedConnections, .end = end});
+  }
   if (!state_.inbox.empty() && !state_.restart_after_ns &&
       (!state_.is_paused || state_.shared.now() >= state_.paused_until_ns))
     TakeTurn(false);
@@ -120,10 +160,7 @@ void ProgramClient::CatchUp() {
     RecordEnd(ProgramStep::Kind::kKill);
     AbandonLinks("killed");
     state_.Trace(Cat("is killed, and is down for ", *after_ns / Milliseconds(1).ns, " ms"));
-    state_.is_idle = true;
-    state_.context.faults_end_ns =
-        std::max(state_.context.faults_end_ns, state_.shared.now() + *after_ns);
-    StartAt(state_.shared.now() + *after_ns);
+    Restart(*after_ns);
   }
   std::erase_if(links_, [](const auto& one) { return one.second->is_over(); });
 }
@@ -136,8 +173,13 @@ bool ProgramClient::TakeTurn(bool has_slept) {
   bool has_stepped = false;
   while (state_.is_running && !state_.is_paused && !state_.restart_after_ns && context.error.ok() &&
          !state_.shared.verdicts.found()) {
-    for (; !state_.inbox.empty(); state_.inbox.pop_front(), ++inputs_)
-      context.host.Deliver(state_.number, state_.inbox.front());
+    for (; !state_.inbox.empty(); state_.inbox.pop_front(), ++inputs_) {
+      const ProgramInput& input = state_.inbox.front();
+      if (input.end == ConnectionEnd::kReset &&
+          input.connection != ProgramInput::kUnusedConnections)
+        state_.shared.injected.Add("programs.reset");
+      context.host.Deliver(state_.number, input);
+    }
     absl::StatusOr<ProgramAction> action = context.host.Next(state_.number);
     if (!action.ok()) {
       state_.Stop(action.status());
@@ -219,16 +261,20 @@ void ProgramClient::Exit(const ProgramStep& step) {
   has_really_slept_ |= step.has_really_slept;
   state_.shared.trace.FoldAll(state_.number, step.exit_code);
   const bool has_sent = state_.faults.commands() > 0;
-  if (kill_at_ns_ && step.exit_code == kExitCodeOfSigterm) return;
-  if (has_sent || step.exit_code != 0) state_.Trace(Cat("exits with code ", step.exit_code));
-  const bool is_early = state_.role() == ProgramRole::kService && !kill_at_ns_;
-  if (step.exit_code == 0 && !is_early) return;
-  const std::string headline = HeadlineOf(step.output);
+  const int code = kill_at_ns_ && step.exit_code == kExitCodeOfSigterm ? 0 : step.exit_code;
+  if (code != 0 || (has_sent && step.exit_code == 0)) state_.Trace(Cat("exits with code ", code));
   if (kill_at_ns_) {
-    state_.context.warnings.insert(
-        Cat("a service exited with code ", step.exit_code, " after SIGTERM"));
-    return;
+    if (code != 0)
+      state_.context.warnings.insert(Cat("a service exited with code ", code, " after SIGTERM"));
+    if (!down_for_ns_) return;
+    state_.Trace(Cat("is down for ", *down_for_ns_ / Milliseconds(1).ns, " ms"));
+    return Restart(*down_for_ns_);
   }
+  const bool is_early = state_.role() == ProgramRole::kService;
+  if (code == 0 && !is_early) return;
+  const std::string headline = code == kExitCodeOfSigpipe
+                                   ? "SIGPIPE, from a write to a closed connection or pipe"
+                                   : HeadlineOf(step.output);
   // A driver of services need not send any.
   const bool is_plain = has_sent || state_.config.programs.services > 0;
   state_.Fail(Cat(is_early ? "exited by itself" : "exited", " with code ", step.exit_code,

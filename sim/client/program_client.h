@@ -26,12 +26,15 @@ class ProgramClient {
   void Wake();
   // If it runs, it gets SIGTERM, and is killed unless it exits in time.
   void Terminate();
+  // Sends the signal to a service, which then starts again. false: it does not run, or already has SIGTERM.
+  bool Signal(const ProgramFault& signal);
   // The run is over.
   void RecordIfRunning();
 
   // It has exited, and none of its commands is still on its way.
   bool has_ended() const { return has_exited_ && (links_.empty() || state_.lingers); }
   bool is_running() const { return state_.is_running; }
+  bool is_terminating() const { return state_.is_running && kill_at_ns_; }
   bool has_really_slept() const { return has_really_slept_; }
 
  private:
@@ -45,7 +48,10 @@ class ProgramClient {
   void WakeAt(std::int64_t at);
   // Returns whether the program has missed one.
   bool CheckDeadlines();
+  bool CheckShutdown();
   void Exit(const ProgramStep& step);
+  // It has exited or been killed.
+  void Restart(std::int64_t after_ns);
   void RecordEnd(ProgramStep::Kind kind);
   void AbandonLinks(const char* why);
   bool IsBusy() const;
@@ -55,7 +61,8 @@ class ProgramClient {
   std::uint64_t inputs_ = 0;                                     // delivered so far
   std::int64_t started_ns_ = 0;
   std::int64_t last_step_ns_ = 0;
-  std::optional<std::int64_t> kill_at_ns_;  // after SIGTERM
+  std::optional<std::int64_t> kill_at_ns_;   // after SIGTERM
+  std::optional<std::int64_t> down_for_ns_;  // after its exit, if it is to start again
   bool has_exited_ = false;
   bool has_really_slept_ = false;
   std::uint32_t wake_token_ = 0;  // of the timer that counts

@@ -15,6 +15,10 @@ constexpr Duration kEtcdLossCheckInterval = Seconds(1);
 constexpr Duration kEtcdResetTime = Milliseconds(1);
 constexpr Duration kEtcdRefusalTime = Milliseconds(100);
 
+bool IsWatchMethod(std::string_view method) {
+  return method == "Watch.Watch" || method.ends_with("/watch");
+}
+
 }  // namespace
 
 EtcdLink::EtcdLink(ProgramState& program, std::uint32_t number)
@@ -22,9 +26,10 @@ EtcdLink::EtcdLink(ProgramState& program, std::uint32_t number)
       shared_(program.shared),
       number_(number),
       socket_(program.Connect(number)),
-      tap_(EtcdTap::Make()) {
+      tap_(EtcdTap::Make(program.context.is_before_version_4 ? EtcdTap::JsonText::kAsSent
+                                                             : EtcdTap::JsonText::kDecoded)) {
   if (socket_ == nullptr) {
-    Reset("no node is running", kEtcdRefusalTime.ns);
+    Reset("no node is running", kEtcdRefusalTime.ns, program_.EndByPort());
     return;
   }
   socket_->is_etcd = true;
@@ -56,6 +61,7 @@ bool EtcdLink::OnTimer(ProgramTimer timer, std::uint32_t /*token*/) {
   for (; !to_program_.empty() && to_program_.front().at_ns <= shared_.now();
        to_program_.pop_front()) {
     program_.inbox.push_back(std::move(to_program_.front().input));
+    program_.idle_end = std::max(program_.idle_end, to_program_.front().idle_end);
     has_delivered = true;
   }
   return has_delivered;
@@ -81,7 +87,7 @@ void EtcdLink::Send(ProgramStep step, RecordedAs /*place*/) {
   Enqueue(ProgramTimer::kSend, delay_ns, {.bytes = std::move(step.arguments[0])});
   if (!fault || fault->kind != ProgramFault::Kind::kLateRequest) return;
   Abandon("connection reset");
-  program_.inbox.push_back({.connection = number_, .resets = true});
+  program_.inbox.push_back({.connection = number_, .end = ProgramState::EndBy(*fault)});
 }
 
 EtcdLink::Call& EtcdLink::Begin(const EtcdTap::Message& request, const ProgramStep& bytes) {
@@ -110,7 +116,7 @@ bool EtcdLink::ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay
       return false;
     case ProgramFault::Kind::kRefuse:
     case ProgramFault::Kind::kLostRequest:
-      Reset("the request is lost", kEtcdResetTime.ns);
+      Reset("the request is lost", kEtcdResetTime.ns, ProgramState::EndBy(fault));
       return false;
     case ProgramFault::Kind::kKillBefore:
       program_.restart_after_ns = fault.for_ns;
@@ -129,6 +135,9 @@ bool EtcdLink::ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay
     case ProgramFault::Kind::kLostReply:
     case ProgramFault::Kind::kSilentReply:
     case ProgramFault::Kind::kKillAfter:
+    case ProgramFault::Kind::kIdleClose:
+    case ProgramFault::Kind::kSigterm:
+    case ProgramFault::Kind::kSigkill:
       break;
   }
   return true;
@@ -152,11 +161,12 @@ bool EtcdLink::OnAnswer(ClientAnswer answer) {
   using enum ProgramFault::Kind;
   if (is_reset_) return false;
   if (answer.number != socket_->answers_received++) {
-    Reset("the network has lost a reply", kEtcdResetTime.ns);
+    Reset("the network has lost a reply", kEtcdResetTime.ns, program_.EndByPort());
     return true;
   }
   if (is_abandoned_) return false;
   std::int64_t delay_ns = 0;
+  ConnectionEnd idle_end = ConnectionEnd::kNone;
   for (const EtcdTap::Message& message : tap_->OnReceived(answer.resp.bytes)) {
     program_.faults.OnLease(message.lease_ttl_ns);
     const auto call = message.request ? calls_.find(*message.request) : calls_.end();
@@ -174,27 +184,35 @@ bool EtcdLink::OnAnswer(ClientAnswer answer) {
     }
     if (fault && (fault->kind == kLostReply || fault->kind == kKillAfter)) {
       const bool kills = fault->kind == kKillAfter;
-      End(call->first, Cat(kills ? "info killed" : "info connection reset",
-                           " (the reply is lost: ", message.text, ")"));
+      const ConnectionEnd end = kills ? ConnectionEnd::kNone : ProgramState::EndBy(*fault);
+      End(call->first,
+          Cat(kills ? "info killed" : "info connection reset",
+              " (the reply is lost: ", message.text, ")"),
+          end);
       if (kills) program_.restart_after_ns = fault->for_ns;
-      if (!kills) Reset("a reply is lost", 0);
+      if (!kills) Reset("a reply is lost", 0, end);
       return true;
     }
     delay_ns = std::max(delay_ns, program_.DelayOfReply(call->second.step, 0));
     End(call->first, message.text);
     if (fault && fault->kind == kPause) program_.Pause(delay_ns, fault->for_ns);
+    if (fault && fault->kind == kIdleClose) idle_end = ProgramState::EndBy(*fault);
   }
-  if (!answer.resp.bytes.empty())
+  if (!answer.resp.bytes.empty()) {
     Enqueue(ProgramTimer::kDeliver, delay_ns, {.bytes = std::move(answer.resp.bytes)});
-  if (answer.resp.ends) Reset("the node has closed it", 0);
+    to_program_.back().idle_end = idle_end;
+  }
+  if (answer.resp.ends) Reset("the node has closed it", 0, ConnectionEnd::kClose);
   return true;
 }
 
-void EtcdLink::End(std::uint64_t request, const std::string& reply) {
+void EtcdLink::End(std::uint64_t request, const std::string& reply, ConnectionEnd end) {
   const auto ended = calls_.extract(request);
   if (!ended) return;
   const Call& call = ended.mapped();
-  program_.Trace(Cat("ran ", RenderRequest(call.step), " -> ", reply));
+  program_.Trace(Cat("ran ", RenderRequest(call.step), " -> ", reply, program_.DescribeEnd(end)));
+  if (IsWatchMethod(call.step.arguments[0]) && reply.starts_with("ok"))
+    NoteWatchReply(call.step.arguments[1], reply);
   if (ProgramStep* const recorded = program_.Recorded(call.place)) {
     recorded->reply = reply;
     recorded->ended_ns = shared_.now();
@@ -210,8 +228,28 @@ void EtcdLink::End(std::uint64_t request, const std::string& reply) {
                       {kind, reply});
 }
 
-void EtcdLink::EndAll(const std::string& reply) {
-  while (!calls_.empty()) End(calls_.begin()->first, reply);
+void EtcdLink::EndAll(const std::string& reply, ConnectionEnd end) {
+  while (!calls_.empty()) End(calls_.begin()->first, reply, end);
+  EndWatches(Cat(reply.substr(reply.find(' ') + 1), program_.DescribeEnd(end)));
+}
+
+void EtcdLink::NoteWatchReply(const std::string& request, const std::string& reply) {
+  const auto has_flag = [&reply](const char* name) {
+    return reply.find(Cat(name, ": true")) != std::string::npos ||
+           reply.find(Cat(name, "\":true")) != std::string::npos;
+  };
+  if (has_flag("created")) ++watches_;
+  if (watches_ == 0) return;
+  program_.Trace(Cat("watch ", number_, " ", request.empty() ? reply : request));
+  if (!reply.starts_with("ok") || reply.starts_with(R"(ok {"error")"))
+    return EndWatches("an error");
+  if (!has_flag("canceled")) return;
+  if (watches_ == 1) return EndWatches("cancelled");
+  --watches_;
+}
+
+void EtcdLink::EndWatches(const std::string& why) {
+  if (std::exchange(watches_, 0) > 0) program_.Trace(Cat("watch ", number_, " ends: ", why));
 }
 
 void EtcdLink::NoteEvent(const EtcdTap::Message& message) {
@@ -222,6 +260,7 @@ void EtcdLink::NoteEvent(const EtcdTap::Message& message) {
                          .group = kDefaultNamespace.value()};
   program_.Admit(step);
   program_.Trace(Cat("gets ", message.method, " -> ", message.text));
+  if (IsWatchMethod(message.method)) NoteWatchReply("", message.text);
   program_.etcd_digest += Crc32c(message.text);
   if (ProgramStep* const recorded = program_.Recorded(program_.Record(step))) {
     recorded->reply = message.text;
@@ -233,26 +272,35 @@ void EtcdLink::NoteEvent(const EtcdTap::Message& message) {
 
 void EtcdLink::NoticeReset() {
   if (!is_reset_ && socket_->is_reset)
-    Reset("the node is gone, or has closed it", kEtcdResetTime.ns);
+    Reset("the node is gone, or has closed it", kEtcdResetTime.ns, program_.EndWithNode(*socket_));
+}
+
+void EtcdLink::EndIfIdle(ConnectionEnd end) {
+  if (is_reset_ || is_abandoned_ || !calls_.empty() || !to_node_.empty() || !to_program_.empty())
+    return;
+  is_reset_ = true;
+  program_.Disconnect(socket_.get());
+  program_.EndIdleConnection(number_, end);
+  EndWatches("connection reset");
 }
 
 bool EtcdLink::CheckForLoss() {
   if (is_reset_) return false;
   if (socket_->calls_received < std::exchange(calls_sent_, socket_->calls_sent) ||
       socket_->answers_received < std::exchange(answers_sent_, socket_->answers_sent)) {
-    Reset("the network has lost a message", 0);
+    Reset("the network has lost a message", 0, program_.EndByPort());
     return true;
   }
   program_.SetTimer(ProgramTimer::kTimeout, shared_.now() + kEtcdLossCheckInterval.ns, number_, 0);
   return false;
 }
 
-void EtcdLink::Reset(const std::string& why, std::int64_t delay_ns) {
+void EtcdLink::Reset(const std::string& why, std::int64_t delay_ns, ConnectionEnd end) {
   is_reset_ = true;
   to_node_.clear();
-  EndAll(Cat("info connection reset (", why, ")"));
+  EndAll(Cat("info connection reset (", why, ")"), end);
   program_.Disconnect(socket_.get());
-  if (!is_abandoned_) Enqueue(ProgramTimer::kDeliver, delay_ns, {.resets = true});
+  if (!is_abandoned_) Enqueue(ProgramTimer::kDeliver, delay_ns, {.end = end});
 }
 
 void EtcdLink::FallSilent(const std::string& what) {
@@ -268,7 +316,7 @@ bool EtcdLink::MeetsFaultAt(const char* moment, const std::string& what) {
   const std::optional<ProgramFault> fault = program_.FaultAt(moment);
   if (!fault) return false;
   if (fault->kind == ProgramFault::Kind::kRefuse) {
-    Reset("connections are refused", kEtcdResetTime.ns);
+    Reset("connections are refused", kEtcdResetTime.ns, ProgramState::EndBy(*fault));
   } else {
     FallSilent(what);
   }

@@ -25,6 +25,7 @@ class EtcdLink final : public ProgramLink {
   bool OnAnswer(ClientAnswer answer) override;
   bool OnTimer(ProgramTimer timer, std::uint32_t token) override;
   void NoticeReset() override;
+  void EndIfIdle(ConnectionEnd end) override;
   void Abandon(const char* why) override;
 
   const Socket* socket() const override { return socket_.get(); }
@@ -41,17 +42,22 @@ class EtcdLink final : public ProgramLink {
   struct Delayed {
     std::int64_t at_ns = 0;
     ProgramInput input;
+    ConnectionEnd idle_end = ConnectionEnd::kNone;  // for ProgramState, once it is delivered
   };
 
   Call& Begin(const EtcdTap::Message& request, const ProgramStep& bytes);
   // Returns false if the bytes are lost.
   bool ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay_ns);
-  void End(std::uint64_t request, const std::string& reply);
-  void EndAll(const std::string& reply);
+  void End(std::uint64_t request, const std::string& reply,
+           ConnectionEnd end = ConnectionEnd::kNone);
+  void EndAll(const std::string& reply, ConnectionEnd end = ConnectionEnd::kNone);
+  // These trace the watches of the connection as one (sim/report/lanes.h).
+  void NoteWatchReply(const std::string& request, const std::string& reply);
+  void EndWatches(const std::string& why);
   void NoteEvent(const EtcdTap::Message& message);
   void Enqueue(ProgramTimer timer, std::int64_t delay_ns, ProgramInput input);
   bool TransmitDue();
-  void Reset(const std::string& why, std::int64_t delay_ns);
+  void Reset(const std::string& why, std::int64_t delay_ns, ConnectionEnd end);
   bool CheckForLoss();
   void FallSilent(const std::string& what);
   // Returns whether a fault has ended the connection at that moment.
@@ -68,6 +74,7 @@ class EtcdLink final : public ProgramLink {
   std::optional<ProgramClock> clock_;  // at its last bytes
   bool is_abandoned_ = false;
   bool is_reset_ = false;
+  std::uint32_t watches_ = 0;
   // At the last check for loss.
   std::uint32_t calls_sent_ = 0;
   std::uint32_t answers_sent_ = 0;

@@ -20,6 +20,14 @@ constexpr Duration kMaxHold = Seconds(120);  // about what TCP can do
 constexpr Duration kMaxPacedDelay = Seconds(2);
 constexpr Duration kMaxPacedTtl = Seconds(30);
 
+bool EndsConnection(ProgramFault::Kind kind) {
+  using enum ProgramFault::Kind;
+  return kind == kLostRequest || kind == kLostReply || kind == kLateRequest || kind == kRefuse ||
+         kind == kIdleClose;
+}
+
+}  // namespace
+
 const char* ScenarioKeyOf(ProgramFault::Kind kind) {
   switch (kind) {
     case ProgramFault::Kind::kPause:
@@ -41,11 +49,15 @@ const char* ScenarioKeyOf(ProgramFault::Kind kind) {
     case ProgramFault::Kind::kSilentRequest:
     case ProgramFault::Kind::kSilentReply:
       return "programs.silence";
+    case ProgramFault::Kind::kIdleClose:
+      return "programs.idle_close";
+    case ProgramFault::Kind::kSigterm:
+      return "programs.sigterm";
+    case ProgramFault::Kind::kSigkill:
+      return "programs.sigkill";
   }
   UNREACHABLE("closed list");
 }
-
-}  // namespace
 
 ProgramFaults::ProgramFaults(ClientContext& clients, ExpiringKeys& keys, std::uint32_t program)
     : clients_(clients),
@@ -64,7 +76,7 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
   std::optional<ProgramFault> fault;
   if (const auto& script = shared_.config.script) {
     const auto strikes = [&](const ProgramFault& one) {
-      return one.client == program_ &&
+      return one.client == program_ && !one.is_signal() &&
              (one.command.empty() ? one.nth == commands_
                                   : one.command == name && one.nth == nth_of_name) &&
              exposure >= (one.kind == kPause ? Exposure::kPause : Exposure::kAll);
@@ -75,10 +87,12 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
              (fault = Draw(command, exposure))) {
     fault->command = name;
     fault->nth = nth_of_name;
+    fault->resets = EndsConnection(fault->kind) && Happens(config_.reset_parts, Bits(14));
     if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
   }
   ++commands_;
-  if (fault) shared_.injected.Add(ScenarioKeyOf(fault->kind));
+  // Idle connections are counted as they end.
+  if (fault && fault->kind != kIdleClose) shared_.injected.Add(ScenarioKeyOf(fault->kind));
   if (fault && (fault->kind == kKillBefore || fault->kind == kKillAfter)) ++kills_;
   return fault;
 }
@@ -92,7 +106,10 @@ std::optional<ProgramFault> ProgramFaults::NextAt(const std::string& moment, Exp
       if (one.client == program_ && one.command == moment && one.nth == nth) fault = one;
     }
   } else if (shared_.now() < shared_.config.time.horizon_ns) {
-    fault = DrawOfConnection(Mix(choice_.At(nth), DigestOf(moment).value));
+    const std::uint64_t bits = Mix(choice_.At(nth), DigestOf(moment).value);
+    fault = DrawOfConnection(bits);
+    if (fault && fault->kind == kRefuse && moment != ProgramFault::kStart)
+      fault->resets = Happens(config_.reset_parts, Mix(bits, 3));
   }
   if (!fault || exposure != Exposure::kAll ||
       (fault->kind != kRefuse && (fault->kind != kSilentRequest || moment == ProgramFault::kStart)))
@@ -147,6 +164,7 @@ std::optional<ProgramFault> ProgramFaults::Draw(const ProgramStep& command,
     return fault(is_heads ? kKillBefore : kKillAfter, Sample(config_.restart_ns, Bits(11)));
   std::optional<ProgramFault> other = DrawOfConnection(Bits(13));
   if (other && other->kind == kSilentRequest && is_heads) other->kind = kSilentReply;
+  if (!other && Happens(config_.idle_close_parts, Bits(15))) return fault(kIdleClose, 0);
   return other;
 }
 

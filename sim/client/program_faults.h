@@ -23,6 +23,9 @@ struct ExpiringKeys {
   std::set<std::string> released = {};  // were deleted before they expired
 };
 
+// The name under which it is counted.
+const char* ScenarioKeyOf(ProgramFault::Kind kind);
+
 class ProgramFaults {
  public:
   ProgramFaults(ClientContext& clients, ExpiringKeys& keys, std::uint32_t program);

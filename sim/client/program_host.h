@@ -16,11 +16,20 @@
 
 namespace quorate::sim {
 
+enum class ConnectionEnd : std::uint8_t {
+  kNone,
+  kClose,  // FIN: the program reads an end of file, and its second send gets EPIPE
+  kReset,  // RST: its next read or send gets ECONNRESET
+};
+
 // What arrives on one of a program's connections.
 struct ProgramInput {
+  // Instead of a number: all connections on which the program has sent nothing yet.
+  static constexpr std::uint32_t kUnusedConnections = UINT32_MAX;
+
   std::uint32_t connection = 0;
   std::string bytes = {};
-  bool resets = false;      // after the bytes
+  ConnectionEnd end = ConnectionEnd::kNone;  // after the bytes
   bool silences = false;    // nothing more arrives, and what the program sends is discarded
   bool terminates = false;  // instead, on no connection: SIGTERM
 };
@@ -46,6 +55,8 @@ class ProgramHost {
   virtual ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) = 0;
   // Its ports refuse connections until then.
   virtual void Refuse(std::uint32_t program, std::int64_t until_ns) = 0;
+  // The program has failed. Returns a step of the kind kDiagnosis if a service's port explains that.
+  virtual std::optional<ProgramStep> Diagnose(std::uint32_t program) = 0;
   // After a turn or a kill: the programs that another one has woken, such as a server with a request. Each needs a turn.
   virtual std::vector<std::uint32_t> TakeWoken() = 0;
 };

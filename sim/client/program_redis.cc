@@ -21,6 +21,11 @@ constexpr Duration kShownBackoff = Milliseconds(100);
 constexpr Duration kResetTime = Milliseconds(1);
 constexpr Duration kRefusedConnectionTime = Milliseconds(100);
 
+ProgramInput InputOfAnswer(std::uint32_t connection, RespAnswer answer) {
+  return {connection, std::move(answer.bytes),
+          answer.ends ? ConnectionEnd::kClose : ConnectionEnd::kNone};
+}
+
 std::string EncodeRequest(const Arguments& command) {
   std::string bytes;
   WriteRequest({command.begin(), command.end()}, bytes);
@@ -45,19 +50,25 @@ bool RedisLink::OnTimer(ProgramTimer timer, std::uint32_t token) {
   } else if (timer == ProgramTimer::kDeliver) {
     Deliver();
   } else {
-    OnReset("no reply within programs.timeout", 0);
+    OnReset("no reply within programs.timeout", 0, program_.EndByPort());
   }
   return true;
 }
 
 void RedisLink::NoticeReset() {
-  // Otherwise a server's pool would still hold dead connections when the check runs.
-  if (!call_ && abandoned_as_ == nullptr && program_.is_server() && socket_ && socket_->is_reset) {
-    abandoned_as_ = "connection reset";
-    program_.inbox.push_back({.connection = number_, .resets = true});
-  }
-  if (call_ && call_->stage == Call::Stage::kSent && socket_->is_reset)
-    OnReset("the node is gone, or has closed it", kResetTime.ns);
+  if (socket_ == nullptr || !socket_->is_reset) return;
+  if (program_.is_server() || !program_.context.is_before_version_4)
+    EndIfIdle(ConnectionEnd::kClose);
+  if (call_ && call_->stage == Call::Stage::kSent)
+    OnReset("the node is gone, or has closed it", kResetTime.ns, program_.EndWithNode(*socket_));
+}
+
+void RedisLink::EndIfIdle(ConnectionEnd end) {
+  // Without a socket, it has only carried commands for the simulator.
+  if (call_ || abandoned_as_ != nullptr || socket_ == nullptr) return;
+  abandoned_as_ = "connection reset";
+  program_.Disconnect(socket_.get());
+  program_.EndIdleConnection(number_, end);
 }
 
 void RedisLink::Abandon(const char* why) {
@@ -112,7 +123,7 @@ void RedisLink::Greet() {
     return SetTimer(ProgramTimer::kTimeout, shared_.config.programs.timeout_ns);
   }
   group_ = answer->group;
-  call().input = {number_, std::move(answer->bytes), answer->ends};
+  call().input = InputOfAnswer(number_, *std::move(answer));
   Deliver();
 }
 
@@ -140,7 +151,7 @@ void RedisLink::Dispatch() {
   using enum ProgramFault::Kind;
   if (call().Meets(kSilentRequest)) return FallSilent("the request is lost");
   if (call().Meets(kLostRequest) || call().Meets(kRefuse))
-    return OnReset("the request is lost", kResetTime.ns);
+    return OnReset("the request is lost", kResetTime.ns, ProgramState::EndBy(call().fault.value()));
   const std::int64_t for_ns = call().fault.value_or(ProgramFault()).for_ns;
   if (call().Meets(kKillBefore)) {
     program_.restart_after_ns = for_ns;
@@ -155,13 +166,16 @@ void RedisLink::Dispatch() {
   program_.Trace(Cat("has its command held for ", for_ns / Milliseconds(1).ns, " ms"));
   if (!call().Meets(kLateRequest)) return;
   abandoned_as_ = "connection reset";
-  program_.inbox.push_back({.connection = number_, .resets = true});
+  call().early_end = ProgramState::EndBy(call().fault.value());
+  program_.inbox.push_back({.connection = number_, .end = call().early_end});
 }
 
 void RedisLink::Transmit() {
   call().stage = Call::Stage::kSent;
-  if (socket_ == nullptr) return OnReset("no node is running", kRefusedConnectionTime.ns);
-  if (socket_->is_reset) return OnReset("the node is gone, or has closed it", kResetTime.ns);
+  if (socket_ == nullptr)
+    return OnReset("no node is running", kRefusedConnectionTime.ns, program_.EndByPort());
+  if (socket_->is_reset)
+    return OnReset("the node is gone, or has closed it", kResetTime.ns, ConnectionEnd::kClose);
   program_.context.clients.wire.Send(
       ClientCall{socket_,
                  socket_->calls_sent++,
@@ -186,7 +200,8 @@ bool RedisLink::OnAnswer(ClientAnswer answer) {
                               : call().Meets(ProgramFault::Kind::kLostReply) ? "connection reset"
                                                                              : nullptr;
   if (lost_as != nullptr) {
-    call().input.resets = true;
+    if (call().Meets(ProgramFault::Kind::kLostReply))
+      call().input.end = ProgramState::EndBy(call().fault.value());
     Finish({ReplyView::Kind::kUnknown,
             Cat("info ", lost_as, " (the reply is lost: ", reply.text, ")")},
            0);
@@ -194,10 +209,10 @@ bool RedisLink::OnAnswer(ClientAnswer answer) {
   }
   shared_.program_monitor->OnDelivered(*socket_);
   group_ = answer.resp.group;
-  call().input = {number_, std::move(answer.resp.bytes), answer.resp.ends};
   Revision& seen = program_.revisions[group_];
   call().has_data_changed = answer.resp.revision > seen;
   seen = std::max(seen, answer.resp.revision);
+  call().input = InputOfAnswer(number_, std::move(answer.resp));
   Finish(reply, 0);
   return true;
 }
@@ -213,8 +228,8 @@ void RedisLink::FallSilent(const std::string& loss) {
   program_.Silence(number_, RenderCommand(call().step.arguments), call().step);
 }
 
-void RedisLink::OnReset(const std::string& why, std::int64_t delay_ns) {
-  call().input.resets = true;
+void RedisLink::OnReset(const std::string& why, std::int64_t delay_ns, ConnectionEnd end) {
+  call().input.end = end;
   Finish({ReplyView::Kind::kUnknown, Cat("info connection reset (", why, ")")}, delay_ns);
 }
 
@@ -281,8 +296,10 @@ void RedisLink::CheckProgress(const ReplyView& reply) {
 void RedisLink::NoteReply(const ReplyView& reply) {
   call().stage = Call::Stage::kEnded;
   const ProgramStep& step = call().step;
+  const bool sees_end = reply.kind == ReplyView::Kind::kUnknown && abandoned_as_ == nullptr;
   if (shared_.trace.textual())
-    program_.Trace(Cat("ran ", RenderCommand(step.arguments), " -> ", reply.text));
+    program_.Trace(Cat("ran ", RenderCommand(step.arguments), " -> ", reply.text,
+                       program_.DescribeEnd(sees_end ? call().input.end : call().early_end)));
   if (ProgramStep* const recorded = program_.Recorded(call().place)) {
     recorded->reply = reply.text;
     recorded->ended_ns = shared_.now();
@@ -311,7 +328,9 @@ void RedisLink::DeliverAfter(std::int64_t delay_ns) {
 }
 
 void RedisLink::Deliver() {
-  if (call().input.resets) abandoned_as_ = "connection reset";
+  if (call().input.end != ConnectionEnd::kNone) abandoned_as_ = "connection reset";
+  if (call().Meets(ProgramFault::Kind::kIdleClose))
+    program_.idle_end = ProgramState::EndBy(call().fault.value());
   program_.inbox.push_back(std::move(call().input));
   EndCall();
 }

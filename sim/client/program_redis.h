@@ -24,6 +24,7 @@ class RedisLink final : public ProgramLink {
   bool OnAnswer(ClientAnswer answer) override;
   bool OnTimer(ProgramTimer timer, std::uint32_t token) override;
   void NoticeReset() override;
+  void EndIfIdle(ConnectionEnd end) override;
   void Abandon(const char* why) override;
 
   const Socket* socket() const override { return socket_.get(); }
@@ -41,6 +42,7 @@ class RedisLink final : public ProgramLink {
     bool is_long = false;           // it counts in ProgramState::long_calls
     bool has_data_changed = false;  // since the program's reply before
     ProgramInput input = {};
+    ConnectionEnd early_end = ConnectionEnd::kNone;  // that the program has seen before the reply
 
     bool Meets(ProgramFault::Kind kind) const { return fault && fault->kind == kind; }
   };
@@ -54,7 +56,7 @@ class RedisLink final : public ProgramLink {
   void Dispatch();
   void Transmit();
   void FallSilent(const std::string& loss);
-  void OnReset(const std::string& why, std::int64_t delay_ns);
+  void OnReset(const std::string& why, std::int64_t delay_ns, ConnectionEnd end);
   // Ends a command that was for a node.
   void Finish(const ReplyView& reply, std::int64_t delay_ns);
   std::int64_t BackoffAfter(const ReplyView& reply);

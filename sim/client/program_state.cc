@@ -27,6 +27,22 @@ std::string WithName(const ProgramState& program, const std::string& what) {
              ClientName(program.number), ") ", what);
 }
 
+// `what`: a line, and then the program's output.
+void ReportFailureOf(const ProgramState& program, const char* id, const std::string& what) {
+  Verdicts& verdicts = program.shared.verdicts;
+  std::string message = WithName(program, what);
+  const std::optional<ProgramStep> diagnosis =
+      verdicts.found() ? std::nullopt : program.context.host.Diagnose(program.number);
+  if (!diagnosis) return verdicts.ReportProgram(id, message);
+  const ProgramState& blamed = *program.context.programs.at(diagnosis->program);
+  blamed.Record(*diagnosis);
+  const std::size_t line_end = std::min(message.find('\n'), message.size());
+  if (&blamed == &program)
+    return verdicts.ReportProgram(id, message.insert(line_end, "; " + diagnosis->output));
+  verdicts.ReportProgram(
+      "SERVICE", WithName(blamed, Cat(diagnosis->output, "; so ", message.substr(0, line_end))));
+}
+
 }  // namespace
 
 ProgramState::ProgramState(ProgramContext& of_run, std::uint32_t program)
@@ -40,7 +56,7 @@ ProgramState::ProgramState(ProgramContext& of_run, std::uint32_t program)
 }
 
 void ProgramState::SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection,
-                            std::uint32_t token) {
+                            std::uint32_t token) const {
   Event event;
   event.kind = timer == ProgramTimer::kTimeout ? EventKind::kClientTimeout : EventKind::kClientTurn;
   event.node = static_cast<std::uint16_t>(number);
@@ -61,16 +77,15 @@ void ProgramState::Stop(const absl::Status& why) {
 
 void ProgramState::Fail(const std::string& what) {
   constexpr std::array kIdOfRole = {"CLIENT", "SETUP", "CHECK", "SERVICE", "SERVICE"};
-  shared.verdicts.ReportProgram(kIdOfRole.at(static_cast<std::size_t>(role())),
-                                WithName(*this, what));
+  ReportFailureOf(*this, kIdOfRole.at(static_cast<std::size_t>(role())), what);
 }
 
 void ProgramState::FailLiveness(const std::string& what) {
   Trace(what.substr(0, what.find(':')));
-  shared.verdicts.ReportProgram("LIVE-PROGRAM", WithName(*this, what));
+  ReportFailureOf(*this, "LIVE-PROGRAM", what);
 }
 
-RecordedAs ProgramState::Record(const ProgramStep& step) {
+RecordedAs ProgramState::Record(const ProgramStep& step) const {
   if (shared.recording == nullptr) return std::nullopt;
   std::vector<ProgramStep>& steps = shared.recording->programs.steps;
   ProgramStep& recorded = steps.emplace_back(step);
@@ -125,7 +140,9 @@ std::optional<ProgramFault> ProgramState::FaultAt(const char* moment) {
 }
 
 void ProgramState::BeginFault(const ProgramFault& fault) {
-  context.faults_end_ns = std::max(context.faults_end_ns, shared.now() + fault.for_ns);
+  faults_end_ns = std::max(faults_end_ns, shared.now() + fault.for_ns);
+  context.faults_end_ns = std::max(context.faults_end_ns, faults_end_ns);
+  context.last_fault = fault;
   if (fault.kind != ProgramFault::Kind::kRefuse) return;
   Trace(Cat("has its connections refused for ", fault.for_ns / Milliseconds(1).ns, " ms"));
   context.host.Refuse(number, shared.now() + fault.for_ns);
@@ -138,6 +155,32 @@ void ProgramState::Silence(std::uint32_t connection, const std::string& what,
   const Duration limit = step.clock == ProgramClock::kSimulated ? kMaxSilence : kUsualSilence;
   silent[connection] = {what, std::max(limit.ns, 2 * step.timeout_ns)};
   SetTimer(ProgramTimer::kDeadline, shared.now() + limit.ns, 0, 0);
+}
+
+ConnectionEnd ProgramState::EndBy(const ProgramFault& fault) {
+  return fault.resets ? ConnectionEnd::kReset : ConnectionEnd::kClose;
+}
+
+ConnectionEnd ProgramState::EndWithNode(const Socket& socket) const {
+  return socket.calls_received < socket.calls_sent ? EndByPort() : ConnectionEnd::kClose;
+}
+
+ConnectionEnd ProgramState::EndByPort() const {
+  const bool resets = config.programs.reset_parts > 0 && !context.is_before_version_4;
+  return resets ? ConnectionEnd::kReset : ConnectionEnd::kClose;
+}
+
+const char* ProgramState::DescribeEnd(ConnectionEnd end) const {
+  if (end == ConnectionEnd::kNone || context.is_before_version_4) return "";
+  return end == ConnectionEnd::kReset ? "; the program sees ECONNRESET"
+                                      : "; the program sees an end of file";
+}
+
+void ProgramState::EndIdleConnection(std::uint32_t connection, ConnectionEnd end) {
+  inbox.push_back({.connection = connection, .end = end});
+  if (context.is_before_version_4) return;
+  Trace(Cat("loses an idle connection", DescribeEnd(end)));
+  shared.injected.Add("programs.idle_close");
 }
 
 std::shared_ptr<Socket> ProgramState::Connect(std::uint32_t connection) {

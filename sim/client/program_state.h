@@ -24,19 +24,21 @@ struct ProgramContext {
   ClientContext& clients;
   ProgramHost& host;
   bool is_replay = false;
+  bool is_before_version_4 = false;  // of a replay: see ProgramScript::version
   SimCommands sim_commands = {};
   ExpiringKeys expiring_keys = {};
   std::vector<const ProgramState*> programs = {};
   absl::Status error = {};  // ends the run
   std::uint64_t commands = 0;
   std::uint64_t bytes = 0;
-  bool are_clients_running = false;  // only then do faults strike
-  std::int64_t faults_end_ns = 0;    // of those that have struck programs so far
-  bool has_host_acted = false;       // since the last call of its TakeWoken
+  bool are_clients_running = false;             // only then do faults strike
+  std::int64_t faults_end_ns = 0;               // of those that have struck programs so far
+  bool has_host_acted = false;                  // since the last call of its TakeWoken
+  std::optional<ProgramFault> last_fault = {};  // that has begun in this event
   std::set<std::string> warnings = {};
 };
 
-// The first four are of the program, the others of one of its connections.
+// The first four are of the program, the next three of one of its connections, and the last of ServiceSignals.
 enum class ProgramTimer : std::uint8_t {
   kStart,
   kResume,
@@ -44,7 +46,8 @@ enum class ProgramTimer : std::uint8_t {
   kWake,
   kSend,
   kDeliver,
-  kTimeout
+  kTimeout,
+  kSignal
 };
 
 // The place of a step in the run's recording; nullopt: it has none.
@@ -59,14 +62,15 @@ struct ProgramState {
   bool meets_faults() const { return MeetsFaults(number, config.programs.clients); }
   // It runs until the end.
   bool is_server() const { return lingers || role() == ProgramRole::kService; }
-  void SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection, std::uint32_t token);
+  void SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection,
+                std::uint32_t token) const;
   void Trace(const std::string& text) const;
   // End the run: without a verdict, or as the program's failure.
   void Stop(const absl::Status& why);
   void Fail(const std::string& what);
   void FailLiveness(const std::string& what);
 
-  RecordedAs Record(const ProgramStep& step);
+  RecordedAs Record(const ProgramStep& step) const;
   // nullptr: it is not recorded. Valid until the next step is.
   ProgramStep* Recorded(RecordedAs place) const;
   // Counts it against the limits of the run. false: it exceeds one.
@@ -78,6 +82,14 @@ struct ProgramState {
   void BeginFault(const ProgramFault& fault);
   // `what`: the request or greeting that gets no reply.
   void Silence(std::uint32_t connection, const std::string& what, const ProgramStep& step);
+
+  // How a connection ends by that fault; if the node has gone, with or without unread bytes; and if the port gives up.
+  static ConnectionEnd EndBy(const ProgramFault& fault);
+  ConnectionEnd EndWithNode(const Socket& socket) const;
+  ConnectionEnd EndByPort() const;
+  // The end of a line of the trace, such as "; the program sees ECONNRESET".
+  const char* DescribeEnd(ConnectionEnd end) const;
+  void EndIdleConnection(std::uint32_t connection, ConnectionEnd end);
 
   // Connection k of program p goes to node (p + k) mod n, or the next one that runs. nullptr: none runs.
   std::shared_ptr<Socket> Connect(std::uint32_t connection);
@@ -118,7 +130,9 @@ struct ProgramState {
   std::string last_request;
 
   std::deque<ProgramInput> inbox;
-  std::optional<std::int64_t> restart_after_ns;  // it is to be killed
+  std::optional<std::int64_t> restart_after_ns;   // it is to be killed
+  ConnectionEnd idle_end = ConnectionEnd::kNone;  // its idle connections are to end
+  std::int64_t faults_end_ns = 0;                 // of those that have struck it
   bool is_paused = false;
   std::int64_t paused_since_ns = 0;
   std::int64_t paused_until_ns = 0;
@@ -137,6 +151,7 @@ class ProgramLink {
   virtual bool OnTimer(ProgramTimer timer, std::uint32_t token) = 0;
   // After every event: the node may have reset the connection.
   virtual void NoticeReset() = 0;
+  virtual void EndIfIdle(ConnectionEnd end) = 0;
   // The program reads no more, but what it has sent still arrives. `why`: "connection closed" or "killed".
   virtual void Abandon(const char* why) = 0;
 

@@ -16,7 +16,11 @@ class RecordedPrograms final : public ProgramHost {
   explicit RecordedPrograms(const RunConfig& config) {
     if (!config.script) return;
     for (const ProgramStep& step : config.script->programs.steps) {
-      if (step.kind != ProgramStep::Kind::kEtcdCall) programs_[step.program].steps.push_back(&step);
+      if (step.kind == ProgramStep::Kind::kDiagnosis) {
+        diagnosis_ = step;
+      } else if (step.kind != ProgramStep::Kind::kEtcdCall) {
+        programs_[step.program].steps.push_back(&step);
+      }
     }
   }
 
@@ -26,6 +30,7 @@ class RecordedPrograms final : public ProgramHost {
   }
   void Freeze(std::uint32_t /*program*/) override {}
   void Refuse(std::uint32_t /*program*/, std::int64_t /*until_ns*/) override {}
+  std::optional<ProgramStep> Diagnose(std::uint32_t /*program*/) override { return diagnosis_; }
   std::vector<std::uint32_t> TakeWoken() override { return {}; }
 
   absl::StatusOr<ProgramAction> Next(std::uint32_t number) override {
@@ -67,6 +72,7 @@ class RecordedPrograms final : public ProgramHost {
   }
 
   std::map<std::uint32_t, Program> programs_;
+  std::optional<ProgramStep> diagnosis_;
   std::int64_t now_ns_ = 0;
 };
 
@@ -83,6 +89,11 @@ Programs::Programs(ClientContext& clients, ProgramHost* host)
 }
 
 void Programs::Start() {
+  if (const auto& script = shared_.config.script; script && context_.is_replay) {
+    context_.is_before_version_4 = script->programs.version < 4;
+    if (shared_.recording != nullptr)
+      shared_.recording->programs.version = script->programs.version;
+  }
   SimNet& net = context_.clients.wire.net();
   for (Endpoint node = 0; node < shared_.nodes; ++node) {
     for (const std::uint32_t program : {clients_, clients_ + 1}) {
@@ -118,6 +129,8 @@ bool Programs::IsClusterReady() const {
 
 std::int64_t Programs::EndOfRecovery() const {
   constexpr Duration kMaxTimeToNoticeSilence = Seconds(180);
+  if (std::ranges::any_of(programs_, &ProgramClient::is_terminating))
+    return shared_.now() + Seconds(1).ns;
   for (const ProgramState* const program : context_.programs) {
     for (const auto& [number, silent] : program->silent) {
       if (shared_.now() < clients_ended_ns_ + std::min(silent.limit_ns, kMaxTimeToNoticeSilence.ns))
@@ -136,14 +149,17 @@ bool Programs::OnEvent(const Event& event) {
     }
     stage_ = Stage::kSetup;
   }
+  const auto is_timer = [&event](ProgramTimer timer) {
+    return event.kind == EventKind::kClientTurn && static_cast<ProgramTimer>(event.a) == timer;
+  };
   // A fault can end later than was known at the healing.
-  if (stage_ == Stage::kRecovery && &program == &probe() && event.kind == EventKind::kClientTurn &&
-      static_cast<ProgramTimer>(event.a) == ProgramTimer::kStart &&
+  if (stage_ == Stage::kRecovery && &program == &probe() && is_timer(ProgramTimer::kStart) &&
       shared_.now() < EndOfRecovery()) {
     program.StartAt(EndOfRecovery());
     return true;
   }
-  const bool has_acted = program.OnEvent(event);
+  const bool has_acted =
+      is_timer(ProgramTimer::kSignal) ? signals_.OnTimer(event) : program.OnEvent(event);
   WakeOthers();
   return has_acted;
 }
@@ -155,6 +171,7 @@ void Programs::WakeOthers() {
 
 bool Programs::AfterEvent() {
   for (ProgramClient& program : programs_) program.NoticeResets();
+  if (const auto fault = std::exchange(context_.last_fault, {})) signals_.OnFault(*fault);
   const bool were_clients_running = context_.are_clients_running;
   AdvanceStage();
   context_.are_clients_running = stage_ == Stage::kClients;
@@ -177,6 +194,7 @@ void Programs::AdvanceStage() {
   if (stage_ == Stage::kStartUp && (config.services == 0 || probe().has_ended())) {
     stage_ = Stage::kClients;
     start(0, clients_);
+    signals_.Start();
   }
   if (stage_ == Stage::kClients && std::all_of(programs_.begin(), programs_.begin() + clients_,
                                                std::mem_fn(&ProgramClient::has_ended))) {

@@ -2,7 +2,8 @@
 //
 // Model: the setup starts once the warm-up is over and the namespaces exist, and faults wait for its end. The chaos
 //   phase lasts until all clients have exited and their commands have arrived; after `time.horizon` no new random fault begins. The check is the serve phase.
-//   Services start after the setup, and get SIGTERM after the check. The clients and the check each wait for the probe.
+//   Services start after the setup, may be restarted while the clients run, and get SIGTERM after the check.
+//   The clients and the check each wait for the probe.
 #pragma once
 #include <cstdint>
 #include <deque>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "sim/client/program_client.h"
+#include "sim/client/service_signals.h"
 
 namespace quorate::sim {
 
@@ -64,6 +66,7 @@ class Programs {
   std::unique_ptr<ProgramHost> recorded_;
   ProgramContext context_;
   std::deque<ProgramClient> programs_;
+  ServiceSignals signals_{context_, programs_};
   Stage stage_ = Stage::kWarmUp;
   std::int64_t clients_ended_ns_ = INT64_MAX;
 };

@@ -128,6 +128,10 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
     names.Add(config.programs.kill_parts > 0, "programs.kill");
     names.Add(config.programs.refuse_parts > 0, "programs.refuse");
     names.Add(config.programs.silence_parts > 0, "programs.silence");
+    names.Add(config.programs.idle_close_parts > 0, "programs.idle_close");
+    const bool has_services = config.programs.services > 0;
+    names.Add(has_services && config.programs.sigterm_parts > 0, "programs.sigterm");
+    names.Add(has_services && config.programs.sigkill_parts > 0, "programs.sigkill");
   }
   names.Add(config.workload.change_members_rate > 0 && has_peers, "members.change");
   AddSchedule(config.schedule, names);

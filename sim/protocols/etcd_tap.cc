@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "net/grpc/framing.h"
@@ -57,6 +58,39 @@ std::string TextOfMessage(rpc::Message& message) {
   std::string text;
   printer.PrintToString(message, &text);
   return ShortLine(revision + text);
+}
+
+// Replaces the base64 in each string field with that name. The last one may be cut short.
+void DecodeJsonField(std::string& json, const std::string& name) {
+  const std::string quoted = absl::StrCat("\"", name, "\"");
+  for (std::size_t at = json.find(quoted); at != std::string::npos;
+       at = json.find(quoted, at + 1)) {
+    const std::size_t quote = json.find_first_not_of(": ", at + quoted.size());
+    if (quote == std::string::npos || json[quote] != '"' || json.find(':', at) > quote) continue;
+    const std::size_t end = json.find('"', quote + 1);
+    const std::string encoded = json.substr(
+        quote + 1, end != std::string::npos ? end - quote - 1 : (json.size() - quote - 1) / 4 * 4);
+    std::string bytes;
+    if (absl::Base64Unescape(encoded, &bytes) || absl::WebSafeBase64Unescape(encoded, &bytes))
+      json.replace(quote + 1, encoded.size(), absl::CHexEscape(bytes));
+  }
+}
+
+std::string DecodedJson(std::string_view whole, std::string_view path) {
+  constexpr std::size_t kMaxBytes = 1'000;
+  std::string json(whole.substr(0, kMaxBytes));
+  const std::size_t header = json.find("\"header\":{");
+  const std::size_t end = json.find('}', header);
+  const std::size_t revision = json.find("\"revision\"", header);
+  if (end != std::string::npos && revision < end)
+    json.replace(header, end + 1 - header,
+                 json.substr(revision, json.find_first_of(",}", revision) - revision));
+  for (const char* const name : {"key", "value", "range_end", "rangeEnd"})
+    DecodeJsonField(json, name);
+  if (path.find("/lock/") != std::string_view::npos ||
+      path.find("/election/") != std::string_view::npos)
+    DecodeJsonField(json, "name");
+  return json;
 }
 
 // One direction of an HTTP/2 connection (RFC 9113).
@@ -229,6 +263,8 @@ class GrpcTap final : public EtcdTap {
 // The simulated server never splits the head of a response.
 class GatewayTap final : public EtcdTap {
  public:
+  explicit GatewayTap(JsonText json_text) : json_text_(json_text) {}
+
   TapMessages OnSent(std::string_view bytes) override {
     TapMessages out;
     sent_.append(bytes);
@@ -236,7 +272,7 @@ class GatewayTap final : public EtcdTap {
       path_ = ShortLine(request->target);
       const bool reads =
           request->verb != "POST" || path_.ends_with("/range") || path_.ends_with("/watch");
-      out.push_back({true, requests_++, path_, ShortLine(request->body), !reads});
+      out.push_back({true, requests_++, path_, TextOf(request->body), !reads});
     }
     return out;
   }
@@ -249,13 +285,18 @@ class GatewayTap final : public EtcdTap {
                                 : bytes.starts_with("HTTP/1.1 5")                 ? "info "
                                                                                   : "fail ";
     const std::string_view json = bytes.substr(std::min(body, bytes.size()));
-    Message message{.method = path_, .text = outcome + ShortLine(json)};
+    Message message{.method = path_, .text = outcome + TextOf(json)};
     if (is_response) message.request = responses_++;
     if (path_.find("/lease/") != std::string::npos) message.lease_ttl_ns = LeaseTtlIn(json);
     return {message};
   }
 
  private:
+  std::string TextOf(std::string_view json) const {
+    return json_text_ == JsonText::kAsSent ? ShortLine(json) : ShortLine(DecodedJson(json, path_));
+  }
+
+  const JsonText json_text_;
   std::string sent_;
   std::string path_;  // of the last request
   std::uint64_t requests_ = 0;
@@ -265,6 +306,8 @@ class GatewayTap final : public EtcdTap {
 // Chooses by the first bytes.
 class AnyTap final : public EtcdTap {
  public:
+  explicit AnyTap(JsonText json_text) : json_text_(json_text) {}
+
   TapMessages OnSent(std::string_view bytes) override {
     constexpr std::size_t kPrefaceBytes = NGHTTP2_CLIENT_MAGIC_LEN;
     if (tap_ != nullptr) return tap_->OnSent(bytes);
@@ -274,7 +317,7 @@ class AnyTap final : public EtcdTap {
       first_.erase(0, kPrefaceBytes);
     } else if (!first_.starts_with(rpc::kHttp2Prefix) &&
                first_.size() >= rpc::kHttp2Prefix.size()) {
-      tap_ = std::make_unique<GatewayTap>();
+      tap_ = std::make_unique<GatewayTap>(json_text_);
     }
     return tap_ != nullptr ? tap_->OnSent(std::exchange(first_, {})) : TapMessages();
   }
@@ -287,6 +330,7 @@ class AnyTap final : public EtcdTap {
   }
 
  private:
+  const JsonText json_text_;
   std::string first_;
   std::string early_replies_;  // the server's settings, before the whole preface
   std::unique_ptr<EtcdTap> tap_;
@@ -294,6 +338,8 @@ class AnyTap final : public EtcdTap {
 
 }  // namespace
 
-std::unique_ptr<EtcdTap> EtcdTap::Make() { return std::make_unique<AnyTap>(); }
+std::unique_ptr<EtcdTap> EtcdTap::Make(JsonText json_text) {
+  return std::make_unique<AnyTap>(json_text);
+}
 
 }  // namespace quorate::sim

@@ -25,7 +25,10 @@ class EtcdTap {
     std::int64_t lease_ttl_ns = 0;  // that a reply grants
   };
 
-  static std::unique_ptr<EtcdTap> Make();
+  // Decoded: keys and values are not in base64, and of a response's header only the revision remains.
+  enum class JsonText : std::uint8_t { kAsSent, kDecoded };
+
+  static std::unique_ptr<EtcdTap> Make(JsonText json_text);
   virtual ~EtcdTap() = default;
 
   // The requests, and an end for each one that the client cancels.

@@ -342,6 +342,11 @@ struct ProgramsConfig {
   std::int64_t refuse_parts = 0;
   Dist refuse_ns;
   std::int64_t silence_parts = 0;
+  std::int64_t idle_close_parts = 0;
+  std::int64_t reset_parts = 0;
+  Dist signal_gap_ns;
+  std::int64_t sigterm_parts = 0;
+  std::int64_t sigkill_parts = 0;
   std::int64_t recovery_ns = 0;
   std::int64_t deadline_ns = 0;
   // Not from keys of the file:

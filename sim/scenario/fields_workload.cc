@@ -123,7 +123,7 @@ void AddProgramFields(std::vector<Field>& fields) {
       "Where this is 0, `--kill` makes it 0.05.");
   Add(fields, "programs.restart_after", PerEvent{Into(Programs, &ProgramsConfig::restart_ns)},
       Span(R"({"dist":"log","min":"10ms","max":"3s"})"),
-      "Time until a killed client starts again.");
+      "Time until a killed client, or a service that has got a signal, starts again.");
   Add(fields, "programs.refuse", PerRun{Into(Programs, &ProgramsConfig::refuse_parts)}, Chance("0"),
       "Share of a client's starts, greetings and commands at which its connection is reset and new "
       "ones are refused. Where this is 0, `--refuse` makes it 0.03.");
@@ -134,6 +134,22 @@ void AddProgramFields(std::vector<Field>& fields) {
       Chance("0"),
       "Share of a client's greetings, commands and watch events at which its connection falls "
       "silent for good. Where this is 0, `--silence` makes it 0.02.");
+  Add(fields, "programs.idle_close", PerRun{Into(Programs, &ProgramsConfig::idle_close_parts)},
+      Chance("0"), "Share of a client's commands after whose reply all its idle connections end.");
+  Add(fields, "programs.reset", InOut(Programs, &ProgramsConfig::reset_parts), Chance("0.5"),
+      "Share of the faults that end a connection with a TCP reset, and not with an end of file. "
+      "With 0, crashes and timeouts send no reset either.");
+  Add(fields, "programs.signal_every", PerEvent{Into(Programs, &ProgramsConfig::signal_gap_ns)},
+      Span(R"({"dist":"log","min":"100ms","max":"40s"})"),
+      "Time between the moments at which a service can get a signal. The services take turns.");
+  Add(fields, "programs.sigterm", PerRun{Into(Programs, &ProgramsConfig::sigterm_parts)},
+      Chance("0"),
+      "Share of those moments at which the service gets SIGTERM, and starts again after its exit. "
+      "Where this is 0, `--restart` makes it 0.5.");
+  Add(fields, "programs.sigkill", PerRun{Into(Programs, &ProgramsConfig::sigkill_parts)},
+      Chance("0"),
+      "Share of those moments at which the service is killed, and starts again. Where this is 0, "
+      "`--kill` makes it 0.25.");
   Add(fields, "programs.recovery", InOut(Programs, &ProgramsConfig::recovery_ns), Span("\"15s\""),
       "Time without any fault that services get before the check.");
   Add(fields, "programs.deadline", InOut(Programs, &ProgramsConfig::deadline_ns),

@@ -17,6 +17,7 @@ inline constexpr std::uint32_t kMaxProgramClients = 64;
 // The Unix time at which a run starts, unless it has a date of its own: a day in 2023.
 inline constexpr std::int64_t kDefaultEpochMs = 1'700'000'000'000;
 inline constexpr std::uint32_t kMaxProgramServices = 16;
+inline constexpr std::int64_t kProgramsVersion = 4;  // stored: docs/reference/formats.md
 
 enum class ProgramRole : std::uint8_t { kClient, kSetup, kCheck, kProbe, kService };
 
@@ -44,6 +45,7 @@ struct ProgramCommands {
   std::uint32_t services = 0;  // 0: the default
   bool refuses = false;        // --refuse, like `kills`
   bool silences = false;       // --silence, likewise
+  bool restarts = false;       // --restart, likewise
   std::string check = {};
   std::uint32_t clients = 0;  // 0: the default
   std::uint64_t timeout_s = 10;
@@ -57,6 +59,7 @@ struct ProgramCommands {
 };
 
 // It strikes one command of a client or a service: a Redis command that is no greeting, or the bytes that complete an etcd request.
+// A signal strikes a service at a time instead.
 struct ProgramFault {
   enum class Kind : std::uint8_t {
     kPause,        // the command runs; the client is frozen for `for_ns` before it sees the reply
@@ -70,11 +73,17 @@ struct ProgramFault {
     kRefuse,       // as kLostRequest, and new connections are refused for `for_ns`
     kSilentRequest,  // no node gets the command; the connection stays open, and carries nothing more
     kSilentReply,    // likewise, but the command runs first
+    kIdleClose,      // the reply arrives, and then all idle connections of the program end
+    kSigterm,        // the service starts again `for_ns` after its exit
+    kSigkill,        // likewise
   };
   // In the place of a command's name: the other moments at which connections are refused or fall silent.
   static constexpr const char* kStart = "start";
   static constexpr const char* kGreeting = "greeting";
   static constexpr const char* kEvent = "event";  // of an etcd stream
+  static constexpr const char* kTime = "time";    // of a signal
+
+  bool is_signal() const { return kind == Kind::kSigterm || kind == Kind::kSigkill; }
 
   std::uint32_t client = 0;
   // Counts from 0, through restarts, the client's commands with the name `command`; all of them if that is empty.
@@ -82,6 +91,9 @@ struct ProgramFault {
   Kind kind = Kind::kPause;
   std::int64_t for_ns = 0;
   std::string command = {};  // in upper case
+  // ---- since version 4
+  bool resets = false;     // the connections that it ends get a TCP reset, and not an end of file
+  std::int64_t at_ns = 0;  // of a signal
   friend bool operator==(const ProgramFault&, const ProgramFault&) = default;
 };
 
@@ -103,6 +115,8 @@ struct ProgramStep {
     // A request in those bytes, decoded for people. `arguments`: the method, such as "KV.Put", and the request as text.
     // A message of a stream that answers no request, such as a watch event, has only the method and a `reply`.
     kEtcdCall,
+    // Not an action. `output` explains the run's failure by a service's port, and `program` is the one to blame.
+    kDiagnosis,
   };
   static constexpr std::int64_t kNoTimeout = -1;
 
@@ -151,6 +165,8 @@ struct ProgramScript {
   std::vector<ProgramStep> steps = {};  // in the order in which the simulator took them
   std::int64_t epoch_ms = kDefaultEpochMs;
   std::uint32_t services = 0;
+  // 3 also stands for the earlier ones. Their replays keep a client's idle connections open, and etcd's JSON in base64.
+  std::int64_t version = kProgramsVersion;
   friend bool operator==(const ProgramScript&, const ProgramScript&) = default;
 };
 

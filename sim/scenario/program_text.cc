@@ -17,15 +17,14 @@
 namespace quorate::sim {
 
 constexpr auto JsonWords(ProgramFault::Kind) {
-  return std::array{"pause",  "lost_request",   "lost_reply",  "pause_before",
-                    "hold",   "late_request",   "kill_before", "kill_after",
-                    "refuse", "silent_request", "silent_reply"};
+  return std::array{"pause",        "lost_request", "lost_reply", "pause_before", "hold",
+                    "late_request", "kill_before",  "kill_after", "refuse",       "silent_request",
+                    "silent_reply", "idle_close",   "sigterm",    "sigkill"};
 }
 constexpr auto JsonWords(ProgramClock) { return std::array{"simulated", "real", "paced"}; }
 
 namespace {
 
-constexpr std::int64_t kProgramsVersion = 3;  // stored: docs/reference/formats.md
 constexpr std::size_t kMaxShownCommandBytes = 160;
 
 class ProgramCodec : public JsonCodec<ProgramCodec> {
@@ -35,7 +34,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   static constexpr NumberFormat kAsNanoseconds = AsCount(0, 1'000'000'000'000'000);
   // By ProgramStep::Kind. A step has exactly one of these keys.
   static constexpr std::array kStepKeys = {"send",    "close",      "exit", "killed",
-                                           "running", "etcd_bytes", "etcd"};
+                                           "running", "etcd_bytes", "etcd", "diagnosis"};
 
   explicit ProgramCodec(std::int64_t version) : version_(version) {}
   std::int64_t version() const { return version_; }
@@ -64,6 +63,8 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     field("do", self.kind, kRequired);
     field.EndLeadingKeys();
     field("for", self.for_ns, kOptional, AsDuration());
+    field("reset", self.resets, kOptional);
+    field("at_ns", self.at_ns, kOptional, kAsNanoseconds);
   }
 
   void Fields(MaybeConst<ProgramStep> auto& self, auto& field) {
@@ -72,7 +73,8 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
       field(kStepKeys.at(static_cast<std::size_t>(kind)), value, OmitIf(self.kind != kind),
             format...);
     };
-    const bool sends = self.kind == Kind::kCommand || self.kind >= Kind::kEtcdBytes;
+    const bool sends = self.kind == Kind::kCommand || self.kind == Kind::kEtcdBytes ||
+                       self.kind == Kind::kEtcdCall;
     field("program", self.program, kAlwaysWritten, AsCount(0, last_program_));
     field("connection", self.connection, OmitIf(!sends), AsCount());
     of_kind(Kind::kCommand, self.arguments);
@@ -82,6 +84,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     of_kind(Kind::kRunning, std::true_type());
     of_kind(Kind::kEtcdBytes, self.arguments, AsOnlyItem{});
     of_kind(Kind::kEtcdCall, self.arguments);
+    of_kind(Kind::kDiagnosis, std::true_type());
     field("reply", self.reply, kOptional);
     field("output", self.output, kOptional);
     field("fault", self.fault, kOptional);
@@ -104,7 +107,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     const auto is_given = [&in](const char* key) { return in.Has(key); };
     in.Check(
         std::ranges::count_if(kStepKeys, is_given) == 1,
-        R"(needs one of "send", "close", "exit", "killed", "running", "etcd" and "etcd_bytes")");
+        R"(needs one of "send", "close", "exit", "killed", "running", "etcd", "etcd_bytes" and "diagnosis")");
     step.kind = static_cast<ProgramStep::Kind>(std::ranges::find_if(kStepKeys, is_given) -
                                                kStepKeys.begin());
   }
@@ -170,11 +173,12 @@ absl::Status ReadPrograms(const std::string& path, const Json& json, ProgramScri
   ProgramCodec codec(1);  // which has no key `version`
   codec.Parse({json, path, status}, out);
   if (status.ok() && codec.version() == 1) UpgradeProgramSteps(out);
+  out.version = std::max<std::int64_t>(codec.version(), 3);
   return status;
 }
 
 std::string WritePrograms(const ProgramScript& programs) {
-  return ProgramCodec(kProgramsVersion).Print(programs, AsLines{4});
+  return ProgramCodec(programs.version).Print(programs, AsLines{4});
 }
 
 const char* NameOf(ProgramFault::Kind kind) {
@@ -228,6 +232,9 @@ std::string DescribeFault(const ProgramFault& fault, const ProgramScript& progra
     ++all;
   }
   const std::string client = Cat("c", fault.client);
+  const std::string time =
+      absl::StrFormat("%d.%03d s", fault.at_ns / 1'000'000'000, fault.at_ns / 1'000'000 % 1'000);
+  if (fault.resets) command += ", with a TCP reset";
   const std::string span = Cat(fault.for_ns / 1'000'000, " ms");
   switch (fault.kind) {
     case ProgramFault::Kind::kPause:
@@ -252,6 +259,12 @@ std::string DescribeFault(const ProgramFault& fault, const ProgramScript& progra
       return Cat(client, " has its connection fall silent at ", command);
     case ProgramFault::Kind::kSilentReply:
       return Cat(client, " has its connection fall silent after a node gets ", command);
+    case ProgramFault::Kind::kIdleClose:
+      return Cat(client, " loses its idle connections after the reply to ", command);
+    case ProgramFault::Kind::kSigterm:
+      return Cat(client, " gets SIGTERM at ", time, ", and starts again ", span, " after its exit");
+    case ProgramFault::Kind::kSigkill:
+      return Cat(client, " is killed at ", time, ", and is down for ", span);
   }
   UNREACHABLE("closed list");
 }

@@ -81,6 +81,9 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
     programs.clients = scenario.programs.clients == 0 ? kDefaultClients : scenario.programs.clients;
     programs.seed = config.seed;
     if (scenario.programs.kills && programs.kill_parts == 0) programs.kill_parts = kWhole / 20;
+    if (scenario.programs.kills && programs.sigkill_parts == 0) programs.sigkill_parts = kWhole / 4;
+    if (scenario.programs.restarts && programs.sigterm_parts == 0)
+      programs.sigterm_parts = kWhole / 2;
     if (scenario.programs.refuses && programs.refuse_parts == 0)
       programs.refuse_parts = kWhole * 3 / 100;
     if (scenario.programs.silences && programs.silence_parts == 0)

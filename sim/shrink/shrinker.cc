@@ -1,6 +1,7 @@
 #include "sim/shrink/shrinker.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -288,6 +289,23 @@ bool Shrinker::KeepOneProgramFault() {
          });
 }
 
+// A fault of a shutdown is tied to a command that each earlier shutdown has sent too.
+bool Shrinker::KeepOneSignalAndFault() {
+  std::vector<std::vector<ProgramFault>> pairs;
+  std::map<std::uint32_t, ProgramFault> last_signals;  // by service
+  for (ProgramFault fault : best_.script->programs.faults) {
+    if (fault.is_signal()) last_signals[fault.client] = fault;
+    if (fault.is_signal() || !last_signals.contains(fault.client)) continue;
+    fault.nth = 0;
+    pairs.push_back({last_signals[fault.client], fault});
+  }
+  return ProgramFaults(best_) > 2 && TryEach(pairs.size(), [&](std::size_t i) {
+           RunConfig config = best_;
+           config.script->programs.faults = pairs[i];
+           return config;
+         });
+}
+
 // Each candidate starts the programs, which takes far longer than its simulation. So only faults are removed.
 void Shrinker::RunWithPrograms() {
   for (bool any = true; any && !out_of_time_();) {
@@ -295,6 +313,7 @@ void Shrinker::RunWithPrograms() {
     any |= Reduce(ProgramFaults, WithoutProgramFaults, 1);
     any |= Reduce(Faults, WithoutFaults, 1);
     any |= Pass("faults of clients", &Shrinker::KeepOneProgramFault);
+    any |= Pass("signals", &Shrinker::KeepOneSignalAndFault);
     if (Frames(best_) + NodeLines(best_) == 0) continue;
     any |= Pass("smooth", &Shrinker::Smooth);
     any |= Reduce(NodeLines, WithoutNodeDeviations, 1);

@@ -77,6 +77,7 @@ class Shrinker {
               RunConfig (*without)(RunConfig, std::size_t, std::size_t), std::size_t finest);
   void RunWithPrograms();
   bool KeepOneProgramFault();
+  bool KeepOneSignalAndFault();
   bool Truncate();
   bool Calm();
   bool Smooth();

@@ -21,7 +21,10 @@ greeting = ()
 
 def read():
     global link
-    line = stream.readline()
+    try:
+        line = stream.readline()
+    except ConnectionResetError:
+        line = b''
     if not line:
         link = None
     if line[:1] in b'-':
@@ -182,7 +185,7 @@ class ProgramReportsTest(unittest.TestCase):
 
     def test_a_pass_ends_with_what_was_injected_and_what_was_not(self):
         said = self.suite("for n in range(20): retry('SET', 'k', n)", scenario=LOSSY)
-        self.assertRegex(said, rf'\ninjected +{self.report()["injected"]["programs.lost_reply"]} lost replies\n'
+        self.assertRegex(said, rf'\ninjected +{self.report()["injected"]["programs.lost_reply"]} lost replies; \d+ TCP resets\n'
                                r'not injected (.|\n )*client kills \(add --kill\)(.|\n )*\nnot possible .*clock on a client')
         self.assertNotIn('injected', self.suite('sys.exit(1)', '--shrink', 0, code=1))
 
@@ -235,6 +238,30 @@ class ProgramReportsTest(unittest.TestCase):
             """, clients=1, code=1)
         self.assertIn('lease 7 of c0 expires: its TTL is 5000 ms, and it was not renewed after ', self.story())
         self.assertNotIn('lease 8', self.story())
+
+    def test_the_story_starts_with_the_service_that_the_failure_names_or_that_watches_its_key(self):
+        service = self.program(r"""
+            import time
+            if os.environ['QUORATE_SERVICE'] == '1':
+                own = _socket.socket()
+                own.connect(('127.0.0.1', int(os.environ['QUORATE_ETCD'].rsplit(':', 1)[1])))
+                body = '{"create_request": {"key": "Y29uZi8=", "range_end": "Y29uZjA="}}'
+                own.sendall(f'POST /v3/watch HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}'.encode())
+                while b'events' not in own.recv(1000):
+                    pass
+                own.close()
+            time.sleep(1000)
+            """)
+        client = "for n in range(40): call('SET', 'conf/a' if n in (0, 20) else 'other', n)"
+        for message in ('Service-1 is stale', 'a cache of conf/a is stale'):
+            self.suite(client, '--service', service, '--check', f'echo {message}; exit 1', '--shrink', 0, '--out', 'quorate-sim-failures',
+                       clients=1, code=1)
+            self.assertRegex(self.story(), r'Programs: +c0 is client 0, c2 is the check, c5 is service 1\n\nWhat service 1 \(c5\) did.*\n'
+                                           r'.* c5 ran /v3/watch {"create_request": {"key": "conf/", "range_end": "conf0"}} -> ok.*\n'
+                                           r'(.+\n)*.* c5 gets /v3/watch .*"key":"conf/a".*\n'
+                                           r'(.+\n)*.* c5 no longer watches: connection closed')
+        self.assertRegex(self.story(), r'(?s)c0 ran SET "conf/a" 20.*What the programs did.*?Values of "conf/a"')
+        self.assertRegex((self.directory / 'quorate-sim-failures/safety-CHECK/report.html').read_text(), r'"lanes":\[\d')
 
     def test_a_namespace_of_the_setup_is_counted_and_named(self):
         setup = ['--setup', self.program("call('NS.CREATE', 'carts', 'eventual')")]

@@ -5,6 +5,7 @@ usage: program_time_test.py QUORATE_SIM LIBC_CALLS
 """
 import http.server
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -134,6 +135,51 @@ class ProgramTimeTest(unittest.TestCase):
     def test_a_malformed_date_is_refused(self):
         for date in ('', 'today', '1999-12-31', '2100-01-01', '20-01-01', '2030-02-30', '2030-01-01T10:00:00', '2030-01-01T10:00:00ZZ'):
             self.assertIn('--date', self.suite('true', '--date', date, code=64))
+
+    def allow_other_users(self):
+        if not shutil.which('setpriv') or subprocess.run(['setpriv', '--reuid=1001', 'true'], capture_output=True, check=False).returncode:
+            self.skipTest('needs root and setpriv')
+        self.directory.chmod(0o755)
+
+    def test_a_program_that_drops_root_keeps_its_clock_and_its_directory(self):
+        self.allow_other_users()
+        sleeper = 'sh -c "sleep 1000 && touch $QUORATE_DIR/$QUORATE_CLIENT"'
+        # The second is a raw system call, as in gosu.
+        drops = ['os.setuid(user)', f'ctypes.CDLL(None).syscall({ {"x86_64": 105}.get(os.uname().machine, 146)}, user)']
+        commands = [f'setpriv --reuid=$((1001 + QUORATE_CLIENT)) --regid=1001 --clear-groups {sleeper}']
+        for drop in drops:
+            commands.append(f"""{sys.executable} -ISc 'import ctypes, os, sys; user = 1001 + int(os.environ["QUORATE_CLIENT"]); {drop}; """
+                            f"""os.execvp("sh", sys.argv[1:])' {sleeper}""")
+        commands.append(self.program("os.setuid(1001); open(f\"{os.environ['QUORATE_DIR']}/{os.environ['QUORATE_CLIENT']}\", 'x')"))
+        for command in commands:
+            with self.subTest(command):
+                self.suite(command, '--check', '[ $(find $QUORATE_DIR -type f -uid +1000 | wc -l) = 3 ]', clients=3)
+
+    def test_a_service_behind_a_tool_that_drops_root_is_paused_and_not_paced(self):
+        self.allow_other_users()
+        self.scenario(programs={'pause': 0.5}, time={'horizon': '10s'})
+        service = self.program("while call('INCR', 'n'): time.sleep(1)")
+        for tool in ('runuser -u nobody --', 'gosu nobody'):
+            if shutil.which(tool.split()[0]):
+                said = self.suite('sleep 20', '--service', f'{tool} {service}', '--strict')
+                self.assertRegex(said, 'injected .*client pause')
+                self.assertNotIn('real', said)
+
+    def test_a_user_outside_the_run_gets_nothing(self):
+        self.allow_other_users()
+        client = 'setpriv --reuid=1001 touch $QUORATE_DIR/secret; env > new; mv new environment; until [ -e done ]; do :; done'
+        with subprocess.Popen([SIM, 'test', 's.json', '--client', client, '--clients', '1', '--seeds', '1', '--program-timeout', '60'],
+                              cwd=self.directory, stdout=subprocess.DEVNULL) as simulator:
+            while not (self.directory / 'environment').exists() and simulator.poll() is None:
+                time.sleep(0.01)
+            inside = dict(re.findall(r'^(QUORATE_\w+|LD_PRELOAD)=(.*)', (self.directory / 'environment').read_text(), re.MULTILINE))
+            # With the library and the run's variables, it requests access as a program does.
+            attempt = ('ls $QUORATE_DIR || cat $QUORATE_DIR/secret || touch $QUORATE_DIR/x || ls $QUORATE_DIR/.. || '
+                       '[ -w $LD_PRELOAD ] || grep page /proc/self/maps')
+            outsider = subprocess.run(['setpriv', '--reuid=1002', '--regid=1002', '--clear-groups', 'env',
+                                       *map('='.join, inside.items()), 'sh', '-c', attempt], capture_output=True, text=True, check=False)
+            (self.directory / 'done').touch()
+        self.assertEqual((simulator.returncode, outsider.returncode, outsider.stderr.count('Permission denied')), (0, 1, 4), outsider)
 
     def test_a_timeout_waits_for_an_outside_server(self):
         server = self.enterContext(http.server.ThreadingHTTPServer(('127.0.0.1', 0), SlowHandler))

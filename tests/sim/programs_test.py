@@ -37,9 +37,15 @@ def encode(*words):
     words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
     return b'*%d\\r\\n' % len(words) + b''.join(b'$%d\\r\\n%s\\r\\n' % (len(word), word) for word in words)
 
+def unless_reset(action, *arguments):
+    try:
+        return action(*arguments)
+    except ConnectionError:
+        return b''
+
 def read():
     global link
-    line = stream.readline()
+    line = unless_reset(stream.readline)
     if not line:
         link = None
         raise OSError('reset')
@@ -55,7 +61,7 @@ def read():
 def call(*words):
     if link is None:
         connect()
-    link.sendall(encode(*words))
+    unless_reset(link.sendall, encode(*words))
     return read()
 
 def retry(*words):
@@ -434,7 +440,7 @@ class ProgramsTest(ProgramsCase):
                 while True:
                     connect()
                     link.sendall(encode('SET', 'k', n))
-                    if select.select([link], [], [], 1)[0] and link.recv(100):
+                    if select.select([link], [], [], 1)[0] and unless_reset(link.recv, 100):
                         break
             """
         for fault in ('hold', 'late_request'):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate-sim test`: services, refused and silent connections, programs that are stuck, and the rerun without faults.
+"""`quorate-sim test`: services and their restarts; reset, refused and silent connections; stuck programs; and the rerun without faults.
 
 usage: services_test.py QUORATE_SIM [CLASS]
 """
@@ -58,6 +58,36 @@ link.settimeout(20)
 def post(path, body):
     link.sendall(f'POST /v3/{path} HTTP/1.1\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}'.encode())
     return link.recv(1000)
+"""
+# What the program's calls return once its connection has ended.
+OBSERVER = """
+import errno, select
+def attempt(name):
+    try:
+        return {'recv': lambda: link.recv(100), 'send': lambda: link.send(b'PING\\r\\n'), 'read': lambda: os.read(link.fileno(), 100),
+                'write': lambda: os.write(link.fileno(), b'x'), 'error': lambda: link.getsockopt(_socket.SOL_SOCKET, _socket.SO_ERROR),
+                'poll': lambda: poll(select.poll()), 'epoll': lambda: poll(select.epoll()),
+                'select': lambda: len(select.select([link], [], [])[0])}[name]()
+    except OSError as failure:
+        return errno.errorcode[failure.errno]
+def poll(poller):
+    select.select([link], [], [], 60)
+    poller.register(link, select.POLLIN)
+    return poller.poll()[0][1]
+def expect(**results):
+    for name, result in results.items():
+        assert (got := attempt(name.rstrip('_'))) == result, (name, got)
+BROKEN = select.POLLIN | select.POLLERR | select.POLLHUP
+"""
+# As on the socket of a real node that is killed while the connection is idle, and with a command unread.
+AFTER_CLOSE = "expect(poll=select.POLLIN, epoll=select.POLLIN, select=1, error=0, recv=b'', send=6, read=b'', write='EPIPE')"
+AFTER_RESET = "expect(poll=BROKEN, epoll=BROKEN, select=1, recv='ECONNRESET', read=b'', send='EPIPE')"
+DAEMON = """
+import signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+name = 'member:{QUORATE_SERVICE}:{QUORATE_RESTARTS}'.format(**os.environ)
+retry('SET', name, 1)
+signal.sigwait([signal.SIGTERM])
 """
 
 
@@ -165,6 +195,65 @@ class QuickTest(ServicesCase):
                 assert call('INCR', 'n') == {ran + 1}
                 """)
 
+    def test_a_connection_ends_as_with_a_real_node(self):
+        for reset, expectation in ((False, AFTER_CLOSE), (True, AFTER_RESET)):
+            for fault in ('lost_request', 'lost_reply'):
+                self.strike({'command': 'SET', 'do': fault, 'reset': reset},
+                            OBSERVER + f"connect(); link.sendall(encode('SET', 'k', 1)); {expectation}")
+            self.strike({'command': '/V3/KV/PUT', 'do': 'idle_close', 'reset': reset},
+                        OBSERVER + ETCD + f"""assert b'200' in post('kv/put', '{{"key": "aw=="}}'); {expectation}""")
+
+    def test_all_idle_connections_end_before_the_program_sees_the_reply(self):
+        said = self.strike({'command': 'SET', 'do': 'idle_close', 'reset': True}, OBSERVER + textwrap.dedent("""
+            unused, used, own = connect() or link, connect() or call('PING') and link, connect() or call('SIM.TIME') and link
+            connect()
+            assert call('SET', 'k', 1) == b'OK'
+            expect(send='ECONNRESET', write='EPIPE', recv=b'')
+            link = used
+            expect(error=errno.ECONNRESET, recv=b'')
+            link = unused
+            expect(read='ECONNRESET')
+            assert not select.select([own], [], [], 1)[0]
+            """))
+        self.assertRegex(said, 'injected +2 TCP resets; 2 lost idle connections')
+
+    def test_a_large_reply_arrives_before_the_reset_and_a_write_raises_sigpipe(self):
+        said = self.strike({'command': 'MGET', 'do': 'idle_close', 'reset': True}, OBSERVER + textwrap.dedent("""
+            import signal
+            call('SET', 'k', 'v' * 1000000)
+            assert call('MGET', *'kkkkkkk') == [b'v' * 1000000] * 7
+            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+            expect(recv='ECONNRESET', write='no result')
+            """), '--shrink', 0, code=1)
+        self.assertIn('exited with code 141: SIGPIPE', said)
+
+    def test_a_crash_closes_idle_connections_and_resets_those_with_an_unread_command(self):
+        schedule = [{'at': '2s', 'do': 'pause', 'node': 1, 'for': '9s'}, {'at': '4s', 'do': 'crash', 'node': 1}]
+        unread = "time.sleep(2); link.sendall(encode('GET', 'k')); "
+        for reset, rest in ((0.5, AFTER_CLOSE), (0.5, unread + AFTER_RESET), (0, unread + AFTER_CLOSE)):
+            self.suite(OBSERVER + f"call('GET', 'k'); {rest}",
+                       self.scenario(schedule=schedule, programs={'reset': reset}), '--clients', 1, seeds=1)
+
+    def test_an_idle_service_is_killed_and_one_that_ignores_sigterm_too(self):
+        words = ('test', '--check', '[ -e $QUORATE_DIR/1 ]', '--seeds', 1, '--services', 1, '--service',
+                 'touch $QUORATE_DIR/$QUORATE_RESTARTS; trap "" TERM; sleep 1000')
+        for signal in ('sigkill', 'sigterm'):
+            said = self.sim(*words, self.scenario(programs={signal: 1, 'signal_every': '3s'}, time={'horizon': '10s'}))
+            self.assertRegex(said, r'\ninjected +1 service ' + ('kill' if signal == 'sigkill' else 'restart'))
+
+    def test_a_service_without_its_port_is_blamed_and_not_its_driver(self):
+        elsewhere = self.program("os.environ['PORT'] = '0'" + SERVER + 'serve()')
+        for service, message in ((elsewhere, r'listens on port \d+, not on its PORT, \d+'),
+                                 ('sleep 7; ' + self.program(SERVER + 'serve()'), 'does not listen on its PORT.*give --ready')):
+            said = self.once(DRIVER + 'request(ports[0])', '--service', service, code=1)
+            for text in (said, self.replay('safety-SERVICE', 1)):
+                self.assertRegex(text, rf'service 0 \(c4\) {message}; so client 0 \(c0\) exited with code 1: ConnectionRefusedError')
+        self.assertNotIn('PORT', self.once('sys.exit(1)', '--service', elsewhere, '--shrink', 0, code=1))
+
+    def test_a_service_that_is_slow_to_start_is_told_about_the_timeout(self):
+        self.assertRegex(self.sim('test', '--service', 'while :; do :; done', '--program-timeout', 1, code=124),
+                         'service 0 hangs: .*slow to start.*raise --program-timeout')
+
     def test_etcd_connections_fall_silent_too(self):
         client = ETCD + textwrap.dedent("""
             post('lease/grant', '{"ID": 7, "TTL": 5}')
@@ -182,6 +271,8 @@ class QuickTest(ServicesCase):
 
     def test_a_pass_names_the_faults_that_are_off(self):
         self.assertRegex(self.once(COUNT), r'connection refusals \(add --refuse\);\s+silent connections \(add --silence\)')
+        said = ' '.join(self.once(COUNT, '--service', 'sleep 1000').split())
+        self.assertRegex(said, r'not injected .*TCP resets; lost idle connections.*SIGTERM \(add --restart\).*node pauses.*not possible')
 
     def test_a_failure_is_run_again_without_faults(self):
         words = (self.scenario(programs={'lost_reply': 0.3}), '--check', self.program(AUDIT), '--shrink', 0)
@@ -191,8 +282,12 @@ class QuickTest(ServicesCase):
     def test_a_recording_of_version_3_replays(self):
         self.assertIn('orders were counted as', self.sim('replay', FIXTURE.with_name('recorded-programs-3.json'), code=1))
 
+    def test_a_recording_of_version_4_replays(self):
+        self.assertIn('is still registered', self.sim('replay', FIXTURE.with_name('recorded-programs-4.json'), code=1))
+
     def test_wrong_usage(self):
         self.assertIn('--ready: needs --service', self.sim('test', '--client', 'true', '--ready', 'true', code=64))
+        self.assertIn('--restart: needs --service', self.sim('test', '--client', 'true', '--restart', code=64))
         self.assertIn('--clients: needs --client', self.sim('test', '--service', 'true', '--clients', 2, code=64))
         self.assertIn('--services: must be at most 16', self.sim('test', '--service', 'true', '--services', 17, code=64))
         self.assertIn('was recorded with 0', self.sim('test', FIXTURE, '--service', 'true', code=64))
@@ -253,6 +348,17 @@ class LongTest(ServicesCase):
         story = (self.directory / 'quorate-sim-failures/liveness-LIVE-PROGRAM/story.txt').read_text()
         self.assertRegex(story, r'Needed faults: +c\d loses the reply to .* SETNX "lock"')
         self.assertIn('is stuck', self.replay('liveness-LIVE-PROGRAM', 2))
+
+    def test_services_restart_in_turn_and_a_shutdown_meets_faults(self):
+        check = "assert len(members := call('KEYS', '*')) == 2, f'{min(members).decode()} is still registered'"
+        words = ('test', '--restart', '--check', self.program(check), '--first-seed', 1, '--program-timeout', 60,
+                 self.scenario(programs={'lost_request': 0.3, 'signal_every': '2s'}, time={'horizon': '20s'}), '--service')
+        self.assertRegex(self.sim(*words, self.program(DAEMON + "retry('DEL', name)"), '--seeds', 2), r'\d+\s+service restarts by SIGTERM')
+        self.sim(*words, self.program(DAEMON + "error('DEL', name)"), '--seeds', 50, '--fail-fast', code=1)
+        story = (self.directory / 'quorate-sim-failures/safety-CHECK/story.txt').read_text()
+        self.assertRegex(story, r'Needed faults: +c(\d) gets SIGTERM at .*\n +c\1 loses its connection before .* DEL "member:.*\nRun:')
+        for file in ('resolved', 'shrunk'):
+            self.assertIn('still registered', self.sim('replay', f'quorate-sim-failures/safety-CHECK/{file}.json', code=1))
 
     def test_a_long_wait_for_a_ttl_is_no_deadlock(self):
         self.once("call('SET', 'lock', 1, 'EX', 700)\nwhile not call('SETNX', 'lock', 2): pass")
