@@ -20,8 +20,9 @@ PROGRAMS = ROOT / 'scenarios' / 'programs'
 COMMIT_SEED = subprocess.run([ROOT / 'tools/ci/seed_of_commit.sh'], text=True, capture_output=True, check=False).stdout.strip() or '1'
 OPTIONS = {'cart': ['--example', 'application_eventual'], 'crash': ['--kill'], 'threads': ['--clients', '1'],
            'refused': ['--refuse'], 'silent': ['--silence'], 'web': ['--example', 'application_harsh'],
-           'registry': ['--example', 'application_harsh']}
-CHECKERS = {'timeout_wrong': 'CLIENT', 'refused_wrong': 'CLIENT', 'silent_wrong': 'LIVE-PROGRAM'}
+           'registry': ['--example', 'application_harsh'], 'shutdown': ['--restart']}
+DAEMONS = ('registry', 'shutdown')
+CHECKERS = {'reset_wrong': 'CLIENT', 'timeout_wrong': 'CLIENT', 'refused_wrong': 'CLIENT', 'silent_wrong': 'LIVE-PROGRAM'}
 NEED_NO_FAULT = ('job_wrong', 'threads_wrong')
 QUICK = ('counter', 'lock', 'cart')
 # Each fails unless its key expires while it sleeps.
@@ -59,13 +60,13 @@ class ExamplesTest(unittest.TestCase):
             debian = {'GO111MODULE': 'off', 'GOPATH': '/usr/share/gocode'}
             subprocess.run(['go', 'build', '-o', command, program], env={**os.environ, **debian}, check=True)
         options = [] if '--example' in words else OPTIONS.get(program.name.split('_')[0], [])
-        roles = ['--service', f'{command} serve'] if program.name.startswith(('web', 'registry')) else []
-        roles += [] if program.name.startswith('registry') else ['--client', command]
+        roles = ['--service', f'{command} serve'] if program.name.startswith(('web', *DAEMONS)) else []
+        roles += [] if program.name.startswith(DAEMONS) else ['--client', command]
         return self.report([*roles, '--check', f'{command} check', *options, *words], code)
 
     def check_wrong_ones(self, to_shrink):
         programs = sorted(PROGRAMS.glob('*_wrong.*'))
-        self.assertEqual(len(programs), 15)
+        self.assertEqual(len(programs), 17)
         for program in programs:
             with self.subTest(program.name):
                 checker = CHECKERS.get(program.stem, 'CHECK')
@@ -73,7 +74,8 @@ class ExamplesTest(unittest.TestCase):
                                       '--shrink', '300' if program.match(to_shrink) else '0', code=2 if checker == 'LIVE-PROGRAM' else 1)
                 self.assertEqual([finding['checker'] for finding in report['findings']], [checker])
                 self.assertRegex(report['findings'][0]['what'],
-                                 'were counted as|has lost|was given the session|Connection refused|fell silent')
+                                 'were counted as|has lost|was given the session|Connection refused|fell silent|'
+                                 'reset by peer|still registered')
                 if program.match(to_shrink):
                     self.assertIn(report['findings'][0]['shrunk']['faults'], (0,) if program.stem in NEED_NO_FAULT else (1, 2, 3))
 
@@ -97,7 +99,7 @@ class ExamplesTest(unittest.TestCase):
 
     def test_the_other_correct_ones_pass(self):
         programs = sorted(program for program in PROGRAMS.glob('*_right.*') if not program.name.startswith(QUICK))
-        self.assertEqual(len(programs), 9)
+        self.assertEqual(len(programs), 11)
         self.check_right_ones(programs)
 
     def test_the_other_languages_sleep_in_simulated_time(self):
