@@ -311,6 +311,7 @@ void Node::Turn() {
   poller_.Wait(due);
   now_ = ReadClocks();
   monitor_.BeginIteration(due, now_.mono);
+  peers_.inbox().OnPoll(now_.mono);
   poller_.Dispatch();
   // A peer's cluster time must be paired with a clock reading from after its frame was read. With an earlier one, a stall
   // in between would move cluster time forward, and keys would expire early.
@@ -334,8 +335,9 @@ void Node::Turn() {
   TakeFromPeers();
   TakeFromClients();
   reads_.Advance();
-  // Timers wait for what has been read. They would repeat messages whose replies are here, and start needless elections.
-  if (host_.NextWakeup() <= now_.mono && !peers_.inbox().is_behind()) Feed(Wakeup{});
+  if (host_.NextWakeup() <= now_.mono &&
+      peers_.inbox().AdmitsTimers(now_.mono, settings_.engine.heartbeat))
+    Feed(Wakeup{});
   // The log syncs and the followers begin while this node's state machines work.
   host_.EndTurn();
   peers_.Flush();

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "engine/base/check.h"
+#include "engine/base/time.h"
 #include "net/peer/link.h"
 
 namespace quorate {
@@ -43,9 +44,25 @@ class PeerInbox {
   // Whether the last `Pop` has left something.
   bool is_behind() const { return is_behind_; }
 
+  // Before the sockets are polled.
+  void OnPoll(MonoTime now) {
+    has_read_ = !is_behind_;
+    if (has_read_) read_at_ = now;
+  }
+  // Timers that are due wait for what has been read: they would repeat messages whose replies are here, and start needless
+  // elections. If that was long ago, they wait for one more read, but not again, or a steady load would starve them.
+  bool AdmitsTimers(MonoTime now, Duration max_age) {
+    if (is_behind_) return false;
+    has_held_timers_ = !has_held_timers_ && !has_read_ && now - read_at_ > max_age;
+    return !has_held_timers_;
+  }
+
  private:
   std::deque<LinkOutput> outputs_;
   bool is_behind_ = false;
+  bool has_read_ = true;  // in this iteration
+  MonoTime read_at_;
+  bool has_held_timers_ = false;
 };
 
 }  // namespace quorate

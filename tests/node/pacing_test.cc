@@ -83,5 +83,22 @@ TEST(PeerInbox, SplitsALongFrameAndKeepsTheOrder) {
   EXPECT_FALSE(inbox.is_behind());
 }
 
+TEST(PeerInbox, AfterAStallTimersWaitForOneMoreRead) {
+  PeerInbox inbox;
+  MonoTime now;
+  const auto admits_after_backlog = [&](Duration stall) {
+    inbox.OnPoll(now);
+    for (int i = 0; i < 2; ++i) inbox.Push(LinkDown{NodeId(2), LinkSession(5)});
+    inbox.Pop();
+    EXPECT_FALSE(inbox.AdmitsTimers(now, Milliseconds(50)));
+    inbox.OnPoll(now = now + stall);
+    inbox.Pop();
+    return inbox.AdmitsTimers(now, Milliseconds(50));
+  };
+  EXPECT_TRUE(admits_after_backlog(Milliseconds(5)));
+  EXPECT_FALSE(admits_after_backlog(Seconds(1)));
+  EXPECT_TRUE(admits_after_backlog(Seconds(1)));
+}
+
 }  // namespace
 }  // namespace quorate::pacing_test
