@@ -103,7 +103,9 @@ void OwnedTxn::AddOneOfMany(const TxnOp& op, std::size_t bytes) {
   constexpr std::size_t kGrowth = 4;
   TxnOps& ops = body().txn.then;
   if (ops.size() == ops.capacity()) ops.reserve(kGrowth * ops.size());
-  if (bytes > body_->free.size()) Reserve(bytes * (ops.capacity() - ops.size()));
+  // What stays unused is not counted, so it must be in proportion to what is.
+  if (bytes > body_->free.size())
+    Reserve(std::min(bytes * (ops.capacity() - ops.size()), bytes + 2 * body_->held_bytes));
   Adopt(ops.emplace_back(op));
 }
 
