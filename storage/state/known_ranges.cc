@@ -11,13 +11,20 @@ constexpr std::size_t kBytesPerSegment = 160;  // besides its bounds and keys
 constexpr std::size_t kWeightPerByte = 8;      // of memory
 // A segment is replaced once scans have read this many times the limit from elsewhere.
 constexpr std::uint64_t kIdleFactor = 16;
-constexpr int kSegmentsExamined = 16;  // for each page
+constexpr std::size_t kMaxBytes = std::size_t{32} << 20;  // `Forget` may free them all at once
+constexpr int kSegmentsExamined = 16;                     // for each page
 
 std::size_t BytesOfKey(std::string_view key) { return kBytesPerKey + key.size(); }
 
+std::size_t WeightPerByte(std::size_t max_weight) {
+  return std::max(kWeightPerByte, max_weight / kMaxBytes);
+}
+
 }  // namespace
 
-std::size_t KnownRanges::weight() const { return value_bytes_ + kWeightPerByte * bytes_; }
+std::size_t KnownRanges::weight() const {
+  return value_bytes_ + WeightPerByte(max_weight_) * bytes_;
+}
 
 KnownRanges::Segments::iterator KnownRanges::FirstAfter(std::string_view key) {
   const auto next = segments_.upper_bound(key);
@@ -41,8 +48,10 @@ bool KnownRanges::ForEach(std::string_view from, std::string_view to,
 bool KnownRanges::Add(const KvDeleteRange& range, std::span<const KvRow> rows,
                       std::size_t max_weight) {
   max_weight_ = max_weight;
-  std::size_t added = kWeightPerByte * (kBytesPerSegment + range.from.size() + range.to.size());
-  for (const KvRow& row : rows) added += row.value.size() + kWeightPerByte * BytesOfKey(row.key);
+  std::size_t added =
+      WeightPerByte(max_weight) * (kBytesPerSegment + range.from.size() + range.to.size());
+  for (const KvRow& row : rows)
+    added += row.value.size() + WeightPerByte(max_weight) * BytesOfKey(row.key);
   scanned_ += added;
   MakeSpace(added);
   if (weight() + added > max_weight_) {
