@@ -54,10 +54,8 @@ bool KnownRanges::Add(const KvDeleteRange& range, std::span<const KvRow> rows,
     added += row.value.size() + WeightPerByte(max_weight) * BytesOfKey(row.key);
   scanned_ += added;
   MakeSpace(added);
-  if (weight() + added > max_weight_) {
-    Forget(range.from, range.to);  // the cache has lost some of their rows
-    return false;
-  }
+  if (weight() + added > max_weight_)
+    return ForEach(range.from, range.to, [](std::string_view /*key*/) { return true; });
   for (std::string from = range.from; from < range.to;) {
     const auto next = FirstAfter(from);
     if (next != segments_.end() && next->first <= from) {
