@@ -71,9 +71,8 @@ void OwnedTxn::Reserve(std::size_t bytes) {
   } else if (bytes > body_->free.size()) {
     // Blocks grow with the transaction, so that many short strings need few of them.
     constexpr std::size_t kMinBlockBytes = 128;
-    bytes = std::max({bytes, kMinBlockBytes, body_->held_bytes / 8});
-    body_->later_blocks.push_back(std::make_unique_for_overwrite<char[]>(bytes));
-    body_->free = {body_->later_blocks.back().get(), bytes};
+    body_->free =
+        body_->later_blocks.emplace_back(std::max({bytes, kMinBlockBytes, body_->held_bytes / 8}));
   }
 }
 

@@ -5,7 +5,6 @@
 #pragma once
 #include <cstddef>
 #include <initializer_list>
-#include <memory>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -59,7 +58,7 @@ class OwnedTxn {
     Txn txn;
     std::span<char> free;  // of the last block
     std::size_t first_block_bytes = 0;
-    std::vector<std::unique_ptr<char[]>> later_blocks;
+    std::vector<std::vector<char>> later_blocks;
     std::size_t held_bytes = 0;
   };
 
