@@ -90,6 +90,11 @@ def cpu_us(process):
     return (int(fields[11]) + int(fields[12])) * 1e6 / os.sysconf('SC_CLK_TCK')
 
 
+def main_thread_cpu_us(process: int) -> float:
+    """In a node, that thread is the event loop."""
+    return float(cpu_us(f'{process}/task/{process}'))
+
+
 def fetch(place: str, path: str, body: Any = None) -> str:
     data = None if body is None else json.dumps(body).encode()
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f'http://{place}{path}', data, timeout=30) as page:

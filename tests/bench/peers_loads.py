@@ -111,7 +111,8 @@ SIMULATION = Load('simulation', 'Simulation', 'simulate', (), 'smoke', system=SI
 KUBERNETES = [
     as_kubernetes('objects', 'Object writes, 50 a second', 'objects', ('--puts-per-second', 50), ('--revisions', 1)),
     as_kubernetes('resumed-watch', 'Resumed watch', 'catch-up', ('--revisions', 2000), object_writes=2001),
-    as_kubernetes('list-page', 'Page of a list', 'list', ('--revisions', 2000), object_writes=2001),
+    # By their rate, because a median would leave out the first page, which counts the keys.
+    dataclasses.replace(as_kubernetes('list-page', 'Pages of a list', 'list', ('--revisions', 2000), object_writes=2001), by_latency=False),
     dataclasses.replace(GRPC_PUT, title='Puts of 4 KiB', data=LONG_VALUES),
 ]
 # Loads that share clusters are adjacent, so that at most three clusters are up.

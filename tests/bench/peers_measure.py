@@ -103,9 +103,11 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
     """The statistics of one run, or its `failure`. CPU time and disk bytes include the work that the load leaves behind."""
     elections, written, logged = cluster.elections(), cluster.written_bytes(), set(cluster.log_lines())
     cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
+    loops = {process: clusters.main_thread_cpu_us(process) for process in cluster.processes}
     client_cpu = sum(os.times()[2:4])  # of child processes
     result, compactions = run_compacting(cluster, load, seconds)
     client_cpu = sum(os.times()[2:4]) - client_cpu
+    loop_us = max(clusters.main_thread_cpu_us(process) - before for process, before in loops.items())
     other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
     resident_kb = max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes)
     settle([cluster])
@@ -122,7 +124,7 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
     return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
             'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
             'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / sent, 2),
-            'client_cpu_us': round(client_cpu * 1e6 / sent, 2),
+            'loop_cpu_us': round(loop_us / sent, 2), 'client_cpu_us': round(client_cpu * 1e6 / sent, 2),
             'disk_bytes': round((cluster.written_bytes() - written) / sent), 'rss_mb': round(resident_kb / 1024),
             'stored_mb': round(cluster.stored_bytes() / len(cluster.processes) / 2**20),
             'elections': elections, 'other_cores': round(other_cores, 3), 'compactions': compactions}

@@ -80,10 +80,13 @@ def against_redis(results: Results) -> str:
 
 
 def resources(results: Results) -> str:
-    return table(['Load', 'Other system', 'p99 ms', 'CPU µs', 'Disk bytes', 'RSS MB'], [
+    """Results that were saved without the event loop's CPU time get no column for it."""
+    own = {'loop_cpu_us': 'Loop µs'} if any('loop_cpu_us' in run for run in results.record['runs']) else {}
+    return table(['Load', 'Other system', 'p99 ms', 'CPU µs', 'Disk bytes', 'RSS MB', *own.values()], [
         [label(load), results.version(load['peers'][0]),
          *(' / '.join(number(results.median(series_of(load, one), name)) for one in (load['system'], load['peers'][0]))
-           for name in ('p99_ms', 'cpu_us', 'disk_bytes', 'rss_mb'))] for load in results.compared_loads()])
+           for name in ('p99_ms', 'cpu_us', 'disk_bytes', 'rss_mb')),
+         *(number(results.median(series_of(load), name)) for name in own)] for load in results.compared_loads()])
 
 
 def switches(results: Results) -> str:
@@ -118,11 +121,14 @@ def summary(results: Results) -> str:
                          rough(results.speedup(uncached[0], peer).value if uncached else None)])
     partition = converge(10_000)
     pause = results.median((SWITCH.name, SWITCH.data, QUORATE), 'to_strong_ms')
+    pauses = results.rounds((SWITCH.name, SWITCH.data, QUORATE), 'to_strong_ms').values()
+    pause_range = f' ({rough(min(pauses))} to {rough(max(pauses))})' if len(pauses) > 1 else ''
     healing = results.median((partition.name, partition.data, QUORATE), 'converge_ms')
     runs = results.median((SIMULATION.name, SIMULATION.data, SIMULATOR), 'runs_per_cpu_second')
     return (f'{table(["Load", "Against", "Data in the cache", "Three times the cache"], rows)}\n\n'
-            f'A switch to strong under load pauses writes for {rough(pause)} ms. After a partition with {partition.partitioned_puts:,} '
-            f'puts on each side, the nodes\nconverge in {rough(healing)} ms. The simulator checks {rough(runs)} runs per CPU second.')
+            f'A switch to strong under load pauses writes for {rough(pause)} ms{pause_range}. After a partition with '
+            f'{partition.partitioned_puts:,} puts on each side, the nodes\nconverge in {rough(healing)} ms. '
+            f'The simulator checks {rough(runs)} runs per CPU second.')
 
 
 def details(results: Results) -> str:

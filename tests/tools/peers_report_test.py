@@ -109,9 +109,9 @@ class PeersReportTest(unittest.TestCase):
         self.assertIn('| Puts of 4 KiB | etcd | 5.0 | – |', peers_report.summary(results))
 
     def test_a_higher_latency_is_a_speedup_below_one(self) -> None:
-        results = results_of(*rounds('list-page:4KiB', OVER_GRPC, 8, statistic='p50_ms'),
-                             *rounds('list-page:4KiB', ETCD, 2, statistic='p50_ms'))
-        self.assertIn('| Page of a list | p50 ms | 8 | 2 | 0.25 | – |', peers_report.against_etcd(results))
+        results = results_of(*rounds('resumed-watch:4KiB', OVER_GRPC, 8, statistic='p50_ms'),
+                             *rounds('resumed-watch:4KiB', ETCD, 2, statistic='p50_ms'))
+        self.assertIn('| Resumed watch | p50 ms | 8 | 2 | 0.25 | – |', peers_report.against_etcd(results))
 
     def test_a_suite_is_compared_with_its_baseline(self) -> None:
         results = results_of(*rounds('incr at the leader:small', QUORATE, 400), *rounds('script at the leader:small', QUORATE, 100),
