@@ -215,12 +215,15 @@ std::int64_t StartOldOrigins(AimedRunDraft& run) {
   return run.Timeouts(4);
 }
 
-// Isolated nodes overwrite rows and compact their logs, so no state can be replayed to another's position.
+// Isolated nodes each overwrite about half of the rows. A lost row that only the others have overwritten is then in no
+// state and in no log.
 void MakeStatesDiffer(AimedRunDraft& run) {
   run.settings.SetBetween("cluster.options.snapshot_every", "6", "14");
   run.settings.Set("cluster.options.log_keep", "0");
-  run.settings.SetBetween("workload.keys", "20", "40");
-  run.settings.SetBetween("workload.rate", "100/s", "150/s");
+  run.settings.SetBetween("workload.keys", "40", "60");
+  run.settings.SetBetween("workload.rate", "200/s", "300/s");
+  run.settings.Set("workload.clients", 2 * run.voters);
+  run.settings.Set("workload.stay", "1");
   run.settings.Set("workload.skew", "0");
   run.settings.Set("workload.ops.put", 300);
   run.settings.Set("workload.timeout", run.timeout_ns / 5);
@@ -229,7 +232,7 @@ void MakeStatesDiffer(AimedRunDraft& run) {
     run.Do(IsolateAction{NodeId(node)}, for_ns);
   run.now_ns += for_ns - run.timeout_ns / 4;
   // One state whose lost rows are all unchanged would be enough for a plain rebuild.
-  for (std::uint32_t i = 0; i < 2 * run.voters; ++i)
+  for (std::uint32_t i = 0; i < 4 * run.voters; ++i)
     run.Damage(NodeId(1 + i % run.voters), StorePart::kMap);
 }
 
