@@ -40,6 +40,7 @@ class SlowHandler(http.server.BaseHTTPRequestHandler):
 class ProgramTimeTest(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.python = sys.executable
         self.scenario()
 
     def scenario(self, **keys):
@@ -52,7 +53,7 @@ class ProgramTimeTest(unittest.TestCase):
 
     def program(self, source):
         (self.directory / 'p.py').write_text(LIBRARY + textwrap.dedent(source))
-        return f'{sys.executable} -IS p.py'
+        return f'{self.python} -IS p.py'
 
     def suite(self, command, *words, clients=1, code=0):
         return self.run_here(SIM, 'test', 's.json', '--client', command, '--clients', clients, '--seeds', 1, '--first-seed', 1,
@@ -140,6 +141,7 @@ class ProgramTimeTest(unittest.TestCase):
         if not shutil.which('setpriv') or subprocess.run(['setpriv', '--reuid=1001', 'true'], capture_output=True, check=False).returncode:
             self.skipTest('needs root and setpriv')
         self.directory.chmod(0o755)
+        self.python = '/usr/bin/python3'  # the first on PATH may be in root's home
 
     def test_a_program_that_drops_root_keeps_its_clock_and_its_directory(self):
         self.allow_other_users()
@@ -148,7 +150,7 @@ class ProgramTimeTest(unittest.TestCase):
         drops = ['os.setuid(user)', f'ctypes.CDLL(None).syscall({ {"x86_64": 105}.get(os.uname().machine, 146)}, user)']
         commands = [f'setpriv --reuid=$((1001 + QUORATE_CLIENT)) --regid=1001 --clear-groups {sleeper}']
         for drop in drops:
-            commands.append(f"""{sys.executable} -ISc 'import ctypes, os, sys; user = 1001 + int(os.environ["QUORATE_CLIENT"]); {drop}; """
+            commands.append(f"""{self.python} -ISc 'import ctypes, os, sys; user = 1001 + int(os.environ["QUORATE_CLIENT"]); {drop}; """
                             f"""os.execvp("sh", sys.argv[1:])' {sleeper}""")
         commands.append(self.program("os.setuid(1001); open(f\"{os.environ['QUORATE_DIR']}/{os.environ['QUORATE_CLIENT']}\", 'x')"))
         for command in commands:
