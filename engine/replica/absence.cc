@@ -61,9 +61,8 @@ void OnGossip(ReplicaContext& context, Raft& raft, NodeId from, const EraGossip&
     return;
   }
   if (gossip.era >= raft.mode().era || context.step.version < kClusterVersion6) return;
-  const auto* const report = std::get_if<EraHave>(&gossip.message);
-  // A node without a debt may be an old copy of one that has settled it.
-  if (raft.late().Owes(from, gossip.era) || (report != nullptr && report->fence == Index()))
+  // A node without a debt may be an old copy, in any phase of that era.
+  if (raft.late().Owes(from, gossip.era) || std::holds_alternative<EraHave>(gossip.message))
     raft.Send(context.step, from, EraGossip{gossip.era, EraEnded{}}, raft.acts_since());
 }
 

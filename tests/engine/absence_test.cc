@@ -219,6 +219,28 @@ TEST(Absence, ItStopsWaitingForReleasedEntriesOfTheEndedEra) {
   EXPECT_TRUE(outage.Has(kA, "late"));
 }
 
+// An old copy of a participant replays the fence, and can then wait for entries that no peer has kept.
+TEST(Absence, AReportOfAnEndedEraIsAnsweredAlsoFromBehindTheFence) {
+  Outage outage;
+  const std::uint32_t era = outage.mode().era;
+  outage.Switch(Mode::kStrong);
+  outage.HealAndSettle();
+  Cluster& cluster = outage.cluster;
+  for (const Index fence : {Index(), Index(3)}) {
+    cluster.Settle();
+    outage.StartPut(kC, "k", kOneCopy);
+    ASSERT_FALSE(cluster.packets().empty());
+    const LinkSession session = cluster.packets().front().session;
+    EraHave report;
+    report.fence = fence;
+    cluster.Feed(kA, FrameReceived{kC, session, {{kGroup, EraGossip{era, report}}}});
+    EXPECT_TRUE(std::ranges::any_of(cluster.packets(), [](const Cluster::Packet& packet) {
+      const auto* const gossip = std::get_if<EraGossip>(&packet.message.message);
+      return gossip != nullptr && std::holds_alternative<EraEnded>(gossip->message);
+    })) << fence.value();
+  }
+}
+
 TEST(Absence, AsTheLeaderItTransfersLeadership) {
   Outage outage;
   outage.Lead(kC, kGroup);
