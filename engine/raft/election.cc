@@ -226,13 +226,14 @@ void Raft::OnLeaderTimer(StepContext& context) {
   }
   // The only usable state may be on a node that this leader's log no longer reaches. Another node's log may.
   // That node may have asked for a snapshot: it can have rebuilt its state since, or need the entries to do so.
-  const auto is_behind_log = [](const Progress& peer) {
-    return peer.state == ProgressState::kSnapshot;
+  // Or it is recovering, and cannot finish while another voter acknowledges nothing. It then has to campaign.
+  const auto may_have_state = [&](const Progress& peer) {
+    return peer.state == ProgressState::kSnapshot ||
+           (Contains(leader.recovering, peer.node) && CouldTakeOver(context, peer));
   };
-  if (state_fault_ == StateFault::kLost &&
-      now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
+  if (needs_state_ && now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
       BestTarget(context, leader) == NodeId() &&
-      std::any_of(leader.peers.begin(), leader.peers.end(), is_behind_log)) {
+      std::ranges::any_of(leader.peers, may_have_state)) {
     deferred_campaigns_ = 0;
     return BecomeFollower(context, hard_.term, NodeId());
   }

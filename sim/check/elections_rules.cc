@@ -238,7 +238,7 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
   // The vote of a stalled node cannot become durable, so a successor needs a quorum without it.
   const bool makes_way =
       step.node.sync_wait > OptionsOf(step.node).election_timeout_min && AreQuorum(view, was_seen);
-  Expect(Check::kRoles, step, view, !followed || makes_way || view.has_lost_state,
+  Expect(Check::kRoles, step, view, !followed || makes_way || view.needs_snapshot,
          [&] { return absl::StrCat("steps down although a quorum follows it"); });
 }
 

@@ -23,6 +23,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.fence_if_absent = Contains(raft.mode().absent, raft.self()) ? raft.mode().fence : Index();
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
+  view.needs_snapshot = raft.needs_state();
   view.is_recovering = raft.hard_state().is_recovering;
   view.wakeup = raft.next_wakeup();
   view.handing_over = false;

@@ -50,6 +50,7 @@ struct GroupView {
   std::uint32_t era = 0;       // as far as applied
   Index fence_if_absent = {};  // of a switch that leaves this replica out; 0: none
   bool has_lost_state = false;
+  bool needs_snapshot = false;
   bool is_recovering = false;  // from an old copy of its disk
 
   MonoTime wakeup = kNever;  // when it wants to be called at the latest; kNever: nothing is known

@@ -109,6 +109,26 @@ TEST_F(LostState, AsLeaderTakesNoProposalAndTransfersAtOnce) {
   EXPECT_EQ(Fixture::Sent<TimeoutNow>(f_.From(2, f_.Accepted(barrier)), 2).size(), 1U);
 }
 
+// Node 2 cannot finish its recovery, because node 3 acknowledges nothing without a snapshot.
+TEST_F(LostState, AsLeaderStepsDownIfOnlyARecoveringPeerHasAState) {
+  TimeOutUntilItCampaigns();
+  f_.From(2, f_.Grant(VoteKind::kPreVote));
+  f_.Persist();
+  f_.From(2, f_.Grant(VoteKind::kVote));
+  const Term term = f_.Group().term();
+  const auto leads_on = [&](SnapshotVerdict of_recovering) {
+    for (int beat = 0; beat < 40 && f_.Group().leads(); ++beat) {
+      f_.From(2, SnapshotReply{term, {}, of_recovering, 0, Index(12), true});
+      f_.From(3, SnapshotReply{term, {}, SnapshotVerdict::kNeeds, 0, {}});
+      f_.Persist();
+      f_.Pass(Milliseconds(50));
+    }
+    return f_.Group().leads();
+  };
+  EXPECT_TRUE(leads_on(SnapshotVerdict::kNeeds));
+  EXPECT_FALSE(leads_on(SnapshotVerdict::kHolds));
+}
+
 TEST(LostStateOfAPeer, LeadershipIsNotTransferredToIt) {
   Fixture f;
   f.Lead();
