@@ -157,7 +157,7 @@ void Fallback::Update(ReplicaContext& context, GroupId id) {
   group.log.Follow(context, *raft);
   // Without a state, a request is refused at once, and need not wait first.
   group.knows_keys = (!raft->replays() || raft->state_fault() != StateFault::kNone) &&
-                     group.log.IsLoaded(context.view(), *raft) &&
+                     group.log.IsLoaded(context.view(), *raft) && !group.log.HasGap() &&
                      context.late.Pending(id).entries == group.log.Pending(context.late).entries;
   group.leaderless_since =
       HearsLeader(context.view(), *raft, now) ? kNever : std::min(group.leaderless_since, now);

@@ -43,6 +43,7 @@ void FallbackLog::Follow(ReplicaContext& context, const Raft& raft) {
     id_ = id;
     overlay_ = {};
     reader_ = {};
+    last_unreadable_ = {};
     compaction_.reset();
   }
   if (raft.leads() || context.step.peers.SessionOf(raft.leader()) != LinkSession()) {
@@ -53,8 +54,11 @@ void FallbackLog::Follow(ReplicaContext& context, const Raft& raft) {
   const auto logs = OwnFallbackLogs(context.late, id_);
   const auto pending =
       std::ranges::find_if(logs, [](const auto& one) { return one.second.pending() > 0; });
-  if (pending == logs.end()) return overlay_.DropTo(overlay_.last());
-  overlay_.DropTo({pending->first.origin, pending->second.decided.seq});
+  const OriginAt decided = pending == logs.end()
+                               ? overlay_.last()
+                               : OriginAt{pending->first.origin, pending->second.decided.seq};
+  overlay_.DropTo(decided);
+  if (last_unreadable_ <= decided) last_unreadable_ = {};
   for (const auto& [id, own] : LateLogRange{pending, logs.end()}) {
     if (own.pending() == 0 || overlay_.last() >= OriginAt{id.origin, own.log.durable()}) continue;
     const OriginSeq after =
@@ -73,6 +77,7 @@ bool FallbackLog::OnRead(ReplicaContext& context, const OriginRead& read) {
   } else if (const auto page = reader_.OnRead(context.step, own->log, read)) {
     SOMETIMES(true, "fallback.overlay_rebuilt");
     OriginAt at{read.origin, OriginSeq(page->end.seq.value() - page->entries.size())};
+    if (page->lost > 0) last_unreadable_ = at;
     for (const OriginEntry& entry : page->entries) {
       at.seq = Next(at.seq);
       if (at > overlay_.last()) overlay_.Add(at, entry);

@@ -33,6 +33,8 @@ class FallbackLog {
   bool AwaitsWrite() const;
   // Whether the overlay has every undecided entry of the node's logs in the current era.
   bool IsLoaded(const ReplicaView& view, const Raft& raft) const;
+  // Whether the overlay lacks undecided entries that could not be read.
+  bool HasGap() const { return last_unreadable_ != OriginAt{}; }
   // The undecided entries of these logs.
   LateBacklog Pending(const LateLogs& late) const;
   // Whether an append would create a log beyond `max_own_logs`.
@@ -53,6 +55,7 @@ class FallbackLog {
   LateLogId id_;  // that this boot appends to
   FallbackOverlay overlay_;
   LateReader reader_;
+  OriginAt last_unreadable_ = {};
   PersistSeq last_write_;
   std::optional<Compaction> compaction_;
 };
