@@ -207,10 +207,10 @@ const FallbackCheck::Write* FallbackCheck::InOverlay(const Log* newest, OriginSe
     if (log->era != newest->era || log->node != newest->node || log->origin > newest->origin)
       continue;
     const OriginSeq decided = model.late().CursorAt(log->era.era, log->origin, applied);
-    for (std::uint64_t seq = &*log == newest ? last.value() : log->entries.size();
-         seq > decided.value(); --seq) {
+    for (std::uint64_t seq = &*log == newest ? last.value() : log->entries.size(); seq > 0; --seq) {
       const auto& writes = log->entries[seq - 1].writes;
-      if (const auto write = writes.find(key); write != writes.end()) return &write->second;
+      if (const auto write = writes.find(key); write != writes.end())
+        return seq > decided.value() ? &write->second : nullptr;
     }
   }
   return nullptr;
