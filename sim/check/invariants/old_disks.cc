@@ -74,7 +74,8 @@ void OldDiskCheck::OnStep(const ObservedStep& step) {
     node.Expect(Check::kOldDiskHasCause, state.disk.is_unnoticed,
                 "takes its disk for old after a hello of n", old->peer,
                 ", but it has not been restored, or has noticed that before");
-    if (!state.notice) state.notice = node.disk.last_written();
+    // A stopped replica records nothing, so it has to notice again after its restart.
+    if (!state.notice && !step.whole.stopped) state.notice = node.disk.last_written();
   }
 }
 
