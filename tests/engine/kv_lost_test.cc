@@ -60,6 +60,24 @@ TEST(Lost, WhoKnewWhatHeReplacedLosesNothing) {
   EXPECT_TRUE(bed.Values().empty());
 }
 
+// The state can gain the first entries of a batch after the batch was handed out.
+TEST(Lost, ABatchThatIsPartlyMergedAddsOnlyItsRest) {
+  LostBed whole(1000);
+  LostBed bed(1000);
+  std::vector<OriginEntry> entries;
+  for (const std::string_view key : {"a", "b", "c"}) {
+    const std::uint64_t ms = 10 + entries.size();
+    const EventualWrite write{.key = key, .value = "v", .expiry_ms = 0, .replaced = {}};
+    entries.push_back({StampAt(ms), Payload(EncodeWrites(std::span(&write, 1)))});
+    whole.Merge(kA, ms, "v", {}, key);
+  }
+  bed.Merge(kA, 10, "v", {}, "a");
+  ASSERT_TRUE(bed.machine.Merge(0, kA, OriginSeq(1), entries).ok());
+  EXPECT_EQ(bed.machine.merged(), whole.machine.merged());
+  EXPECT_EQ(bed.machine.row_digest(), whole.machine.row_digest());
+  EXPECT_EQ(bed.machine.merge_counts().repeated, 0U);
+}
+
 TEST(Lost, NothingIsKeptUnlessItIsAskedFor) {
   LostBed bed(0);
   bed.Merge(kA, 10, "a");

@@ -588,6 +588,31 @@ TEST(Restore, ASealedLogContinuesIfMoreOfItAppears) {
   cluster.ExpectHealed();
 }
 
+// Two copies of one disk run in turn, so the log that is sealed has the later write.
+TEST(Restore, TheClockOfABootStartsAfterTheSealedLogs) {
+  RestoredCluster cluster;
+  const Cluster::Disk common = cluster.nodes.CopyDisk(kC);
+  cluster.BootAlone(kC, common);
+  cluster.BootAlone(kC, cluster.nodes.CopyDisk(kC));
+  cluster.Write(kC, "earlier");
+  const Cluster::Disk of_later_boot = cluster.nodes.CopyDisk(kC);
+  cluster.BootAlone(kC, common);
+  cluster.Write(kC, "later");
+  const WriterId sealed = cluster.ReplicaOf(kC).writer();
+  const Stamp latest = cluster.LogsOf(kC).own_log().last().stamp;
+  for (const NodeId node : {kA, kB}) cluster.nodes.Restart(node);
+  cluster.nodes.Heal();
+  cluster.nodes.Run(Seconds(5));
+  cluster.BootAlone(kC, of_later_boot);
+  for (const NodeId node : {kA, kB}) cluster.nodes.Restart(node);
+  cluster.nodes.Heal();
+  cluster.nodes.Run(Seconds(25));
+  ASSERT_FALSE(cluster.LogsOf(kA).all().contains(sealed));
+  ASSERT_EQ(cluster.Read(kA, "later"), "v");
+  cluster.BootAlone(kA, cluster.nodes.CopyDisk(kA));
+  EXPECT_GE(cluster.ReplicaOf(kA).era(kEventual)->clock().last(), latest);
+}
+
 // Both peers hold every committed entry when the disk is restored, so Raft itself loses nothing.
 TEST(Restore, ConvergenceSurvivesCrashesAndLostMessagesAtAnyMoment) {
   for (std::uint64_t seed = 1; seed <= 15; ++seed) {
