@@ -25,8 +25,8 @@ struct PeerReport {
   std::uint64_t members_epoch = 0;  // the latest that it has reported
   EraHave last;                     // the report that arrived last
   EraHave last_settled;             // the last one that carried a digest of its rows
-  WriterList unsealed;              // that `last` lists, although they are sealed here (log_sealer.h)
-  Stamp ahead;  // of its last entry that was refused as too far ahead of cluster time
+  WriterList unsealed;  // that `last` lists, although they are sealed here (log_sealer.h)
+  Stamp ahead;          // of its last entry that was refused as too far ahead of cluster time
 
   Index fence;                              // the latest at which it has stopped writing
   std::optional<VersionVector> drained_at;  // under that fence, its state was exactly this
