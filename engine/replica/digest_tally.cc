@@ -45,10 +45,9 @@ DigestTally::Verdict DigestTally::Compare(const Configuration& members, Index in
     }
     const bool wins = HasMajority(members.incoming, index, sample->digest) &&
                       (!members.joint() || HasMajority(members.outgoing, index, sample->digest));
-    if (wins && agrees) verdict = Verdict::kConfirmed;
-    // A single voter is a majority, but one replica against another proves nothing.
+    // A single voter is a majority, but it can neither outvote another replica nor confirm a copy of itself.
     const bool has_two_voters = members.incoming.size() > 1 || members.outgoing.size() > 1;
-    if (wins && !agrees && has_two_voters) verdict = Verdict::kDiverged;
+    if (wins && has_two_voters) verdict = agrees ? Verdict::kConfirmed : Verdict::kDiverged;
   }
   return all_agree ? Verdict::kConfirmed : verdict;
 }

@@ -58,6 +58,19 @@ TEST(DigestTallyOf, ASingleVoterDoesNotOutvoteALearner) {
   EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kDiverged);
 }
 
+// Once the learners vote, the voter and its copy would outvote node 3.
+TEST(DigestTallyOf, ASingleVoterDoesNotConfirmItsCopy) {
+  Configuration members = ConfigurationOf({NodeId(2)});
+  members.learners = {NodeId(1), NodeId(3)};
+  DigestTally tally(NodeId(1), Options().max_digest_samples);
+  for (const NodeId node : {NodeId(1), NodeId(2)}) tally.Add(node, kApplied, {kOwn, NodeId(2)});
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kOpen);
+  tally.Add(NodeId(3), kApplied, {kOther, NodeId(3)});
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kOpen);
+  tally.Add(NodeId(3), kApplied, {kOwn, NodeId(3)});
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kConfirmed);
+}
+
 TEST(DigestStep, NothingIsSentOrJudgedAtClusterVersion1) {
   Fixture f(Booted(3), Fixture::DefaultOptions());
   EXPECT_TRUE(PassInterval(f).empty());
