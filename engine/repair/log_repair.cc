@@ -55,10 +55,11 @@ void CheckPassInvariants(const LogId& log, const auto& pass) {
 bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
   const Raft& raft = logs.raft(log);
   const Raft& system = logs.raft({kSystemGroup});
-  // An entry that is not applied yet may raise the version.
-  const bool may_have_version = logs.step().version >= kClusterVersion4 ||
-                                logs.step().is_version_stale ||
-                                system.applied() < system.log().last().index;
+  // An entry that is not applied yet may raise the version. A peer's log of one boot shows that it has risen.
+  const bool may_have_version =
+      logs.step().version >= kClusterVersion4 || logs.step().is_version_stale ||
+      system.applied() < system.log().last().index ||
+      std::ranges::any_of(logs.All(), [](const LogId& one) { return one.origin.boot != BootId(); });
   return log.group != kSystemGroup && raft.configuration().HasVoterBesides(raft.self()) &&
          may_have_version;
 }
