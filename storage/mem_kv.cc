@@ -214,7 +214,13 @@ KvImage MemKv::DurableImage() const {
 
 void MemKv::Replace(KvImage image) {
   const std::uint64_t written = written_;
+  std::set<std::string> corrupt = std::move(corrupt_);
+  std::erase_if(corrupt, [&](const std::string& key) {
+    const auto row = image.find(key);
+    return row == image.end() || row->second != rows_.at(key);
+  });
   *this = MemKv(std::move(image));
+  corrupt_ = std::move(corrupt);
   written_ = durable_ = written;
 }
 

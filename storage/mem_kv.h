@@ -72,6 +72,7 @@ class MemKv final : public Kv {
   // What a crash now, with nothing kept, would leave: a copy for an old disk put back later.
   KvImage DurableImage() const;
   // This disk is exchanged for one with `image` on it ({} = the whole store is lost).
+  // A corrupt row that has the same bytes there stays corrupt.
   void Replace(KvImage image);
 
  private:

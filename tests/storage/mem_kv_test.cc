@@ -140,6 +140,15 @@ TEST(MemKvReplace, PutsAnotherDiskInItsPlace) {
   EXPECT_TRUE(kv.rows().empty());
 }
 
+TEST(MemKvReplace, KeepsOnlyTheDamageThatTheImageHas) {
+  MemKv kv(KvImage{{"a", "1"}, {"b", "2"}});
+  ASSERT_EQ(kv.CorruptRange("a", std::nullopt, 0), 2u);
+  KvImage image = kv.rows();
+  image["b"] = "2";
+  kv.Replace(image);
+  EXPECT_EQ(kv.corrupt_keys(), std::set<std::string>{"a"});
+}
+
 // The log on this disk: after a crash it is exactly some prefix of the batches, at least what was synced.
 TEST(LogOnMemKv, AfterACrashItIsAPrefixOfTheBatches) {
   for (std::uint64_t seed = 0; seed < 30; ++seed) {
