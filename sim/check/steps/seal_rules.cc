@@ -30,7 +30,9 @@ void CheckSealRules(const GroupStep& step) {
             "is going to merge all logs again, although no node was restored");
   if (step.replica.cluster_version() < kClusterVersion7) return;
   step.Emitted<Prepare>([&](const Prepare&) {
-    kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");
+    // A step can write first and raise the version afterwards.
+    kSealRule(step, era.logs().own().boot != BootId() || step.version_before < kClusterVersion7,
+              "writes to the log of a former boot");
   });
   step.Proposed([&](Index, const Entry& entry) {
     const std::string_view bytes = entry.payload.bytes();

@@ -66,7 +66,9 @@ struct StepSplitter {
   std::map<GroupId, ReplicaRules> replicas = {};
   std::map<RequestId, OpenRequest> requests = {};
   std::vector<std::pair<GroupId, ReplicaRules*>> in_step = {};
-  bool had_cluster_time = false;  // before the step
+  // Before the step:
+  bool had_cluster_time = false;
+  std::optional<ClusterVersion> version = {};
 };
 
 ReplicaRules& StepSplitter::RulesOf(GroupId group) {
@@ -144,6 +146,7 @@ void StepSplitter::AddEffect(const Effect& effect) {
 void FinishSplitStep(StepSplitter& process, const Replica& replica, const Effects& effects) {
   process.in_step.clear();
   process.had_cluster_time = replica.clock().verified();
+  process.version = replica.cluster_version();
   for (const Effect& effect : effects) {
     if (const auto* const reply = std::get_if<Reply>(&effect))
       process.requests.erase(reply->request);
@@ -196,7 +199,8 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
                          before,
                          input,
                          rules->traffic,
-                         now};
+                         now,
+                         process.version.value_or(replica.cluster_version())};
     rules->snapshots.OnStep(step);
     rules->leadership.OnStep(step);
     rules->proposals.OnStep(step);
