@@ -120,6 +120,11 @@ void FallbackLog::Compact(ReplicaContext& context, std::size_t written, std::siz
     compaction_->last_copy = std::max(own->log.last().seq, Next(upto.seq));
   }
   if (own->log.durable() < *compaction_->last_copy) return;
+  // Decided entries are not copied. They stay until the state store has their verdicts.
+  const auto awaits_trim = [](const auto& one) {
+    return one.second.log.dropped().seq < one.second.decided.seq;
+  };
+  if (std::ranges::any_of(OwnFallbackLogs(context.late, id_), awaits_trim)) return;
   if (own->decided.seq < upto.seq) {
     SOMETIMES(true, "fallback.log_compacted");
     context.late.Compact(context, id_, compaction_->upto);
