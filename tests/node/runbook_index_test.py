@@ -36,6 +36,7 @@ RUNBOOKS = {
     },
     'disk-faults.md': {
         'Full disk': 'disk_full_test.py',
+        'Space for a snapshot': 'repair_cost_test.py',
         'Slow and stalled disks': 'gray_disk_test.py shared_faults_test.py:slow_disks shared_faults_test.py:a_node_that_is_short',
         'Hung disk': 'hung_disk_test.py',
         **dict.fromkeys(['I/O errors', 'Failing compactions'], 'io_errors_test.py'),
