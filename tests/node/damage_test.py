@@ -3,19 +3,44 @@
 
 usage: damage_test.py QUORATE_NODE
 """
-import contextlib
 import os
 import pathlib
 import socket
 import sys
 import tempfile
+import threading
 import unittest
 from unittest import mock
 
+from common import wait_until
 from local_cluster import Cluster
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 16030
+
+
+class NotifySocket:
+    """Reads notifications as they come, as systemd does. The kernel queues only ten, and then blocks the sender."""
+
+    def __init__(self, path):
+        self.path = path
+        self.messages = []
+        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self.reader = threading.Thread(target=self.read)
+
+    def __enter__(self):
+        self.socket.bind(self.path)
+        self.reader.start()
+        return self
+
+    def __exit__(self, *_):
+        self.socket.shutdown(socket.SHUT_RD)
+        self.reader.join()
+        self.socket.close()
+
+    def read(self):
+        while message := self.socket.recv(100):
+            self.messages.append(message)
 
 
 class DamageTest(unittest.TestCase):
@@ -38,13 +63,9 @@ class DamageTest(unittest.TestCase):
 
     def assert_feeds_the_watchdog_while_it_restarts(self, systemd):
         """A restart pauses for a second. The node that has stopped sends nothing more."""
-        systemd.settimeout(0)
-        with contextlib.suppress(BlockingIOError):
-            while systemd.recv(100):
-                pass
-        systemd.settimeout(30)
-        self.assertEqual([systemd.recv(100) for _ in range(2)], [b'WATCHDOG=1'] * 2)
-        systemd.close()  # a full queue would block the node
+        seen = len(systemd.messages)
+        wait_until(lambda: len(systemd.messages) >= seen + 2, 'two more notifications arrive')
+        self.assertEqual(systemd.messages[seen:seen + 2], [b'WATCHDOG=1'] * 2)
 
     def test_check(self):
         done = self.cluster.run(NODE, 'check', 'node1')
@@ -58,9 +79,8 @@ class DamageTest(unittest.TestCase):
 
     def test_a_scan_stops_the_node(self):
         self.cluster.settings['damage_confirm_ms'] = 1000
-        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
-        systemd.bind(str(self.cluster.directory / 'notify'))
-        with mock.patch.dict(os.environ, NOTIFY_SOCKET=systemd.getsockname(), WATCHDOG_USEC='400000'):
+        systemd = self.enterContext(NotifySocket(str(self.cluster.directory / 'notify')))
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=systemd.path, WATCHDOG_USEC='400000'):
             self.cluster.start(NODE, 1)
         with self.cluster.client(1) as client, self.assertRaises(ConnectionError):
             client.rows()
