@@ -20,15 +20,15 @@ class BufferEncoder {
   explicit BufferEncoder(char* at) : at_(at) {}
 
   void U8(std::uint8_t v) { *at_++ = static_cast<char>(v); }
-  void Varint(std::uint64_t v) {
+  [[gnu::always_inline]] void Varint(std::uint64_t v) {
     if (v < 0x80) return U8(static_cast<std::uint8_t>(v));
     at_ = LongVarint(at_, v);
   }
-  void Bytes(std::string_view bytes) {
+  [[gnu::always_inline]] void Bytes(std::string_view bytes) {
     Varint(bytes.size());
     Raw(bytes);
   }
-  void Raw(std::string_view bytes) {
+  [[gnu::always_inline]] void Raw(std::string_view bytes) {
     if (!bytes.empty()) std::memcpy(at_, bytes.data(), bytes.size());
     at_ += bytes.size();
   }

@@ -244,39 +244,27 @@ std::uint64_t Decoder::BigU64() {
   return __builtin_bswap64(v);
 }
 
-std::uint64_t Decoder::LongVarint() {
+Decoder::Number Decoder::LongVarint(std::string_view bytes) {
+  const auto byte_at = [bytes](std::size_t i) -> std::uint64_t {
+    return static_cast<std::uint8_t>(bytes[i]);
+  };
   // Most have two bytes.
-  if (rest_.size() >= 2 && static_cast<std::uint8_t>(rest_[1] - 1) < 0x7f) {
-    const std::uint64_t low = TakeByte() & 0x7fu;
-    return low | std::uint64_t{TakeByte()} << 7;
-  }
-  if (rest_.size() >= 9 && static_cast<std::uint8_t>(rest_[8] - 1) < 0x7f) {
-    const std::uint64_t low = LoadLittle(rest_.data());
-    if ((low & kContinuationBits) == kContinuationBits) {
-      rest_.remove_prefix(8);
-      return GatherSeptets(low) | std::uint64_t{TakeByte()} << 56;
-    }
+  if (bytes.size() >= 2 && byte_at(1) - 1 < 0x7f)
+    return {(byte_at(0) & 0x7fu) | byte_at(1) << 7, 2};
+  if (bytes.size() >= 9 && byte_at(8) - 1 < 0x7f) {
+    const std::uint64_t low = LoadLittle(bytes.data());
+    if ((low & kContinuationBits) == kContinuationBits)
+      return {GatherSeptets(low) | byte_at(8) << 56, 9};
   }
   std::uint64_t v = 0;
-  for (std::size_t i = 0, shift = 0; i < rest_.size() && shift < 64; ++i, shift += 7) {
-    const auto byte = static_cast<std::uint8_t>(rest_[i]);
-    const std::uint64_t part = byte & 0x7fu;
-    if (shift == 63 && part > 1) break;  // does not fit 64 bits
-    if (shift > 0 && byte == 0) break;   // not the shortest form
+  for (std::size_t i = 0, shift = 0; i < bytes.size() && shift < 64; ++i, shift += 7) {
+    const std::uint64_t part = byte_at(i) & 0x7fu;
+    if (shift == 63 && part > 1) break;       // does not fit 64 bits
+    if (shift > 0 && byte_at(i) == 0) break;  // not the shortest form
     v |= part << shift;
-    if ((byte & 0x80u) == 0) {
-      rest_.remove_prefix(i + 1);
-      return v;
-    }
+    if (byte_at(i) < 0x80) return {v, i + 1};
   }
-  Fail();
-  return 0;
-}
-
-std::uint64_t Decoder::CountOf(std::size_t least_bytes) {
-  const std::uint64_t count = Varint();
-  if (ok_ && least_bytes > 0 && count > rest_.size() / least_bytes) Fail();
-  return ok_ ? count : 0;
+  return {};
 }
 
 }  // namespace quorate

@@ -66,12 +66,15 @@ class Decoder {
   std::uint32_t BigU32();
   std::uint64_t BigU64();
   // Malformed: more than ten bytes, or not the shortest form.
-  std::uint64_t Varint() {
-    return !rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80 ? TakeByte()
-                                                                             : LongVarint();
+  [[gnu::always_inline]] std::uint64_t Varint() {
+    if (!rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80) return TakeByte();
+    const Number number = LongVarint(rest_);
+    rest_.remove_prefix(number.bytes);
+    if (number.bytes == 0) Fail();
+    return number.value;
   }
-  std::string_view Bytes() { return Raw(Varint()); }
-  std::string_view Raw(std::size_t size) {
+  [[gnu::always_inline]] std::string_view Bytes() { return Raw(Varint()); }
+  [[gnu::always_inline]] std::string_view Raw(std::size_t size) {
     if (!ok_ || size > rest_.size()) {
       Fail();
       return {};
@@ -82,7 +85,11 @@ class Decoder {
   }
   std::string_view Rest() { return Raw(rest_.size()); }  // everything that is left
   // A count of things that take at least `least_bytes` each: fails if so many cannot be left.
-  std::uint64_t CountOf(std::size_t least_bytes);
+  [[gnu::always_inline]] std::uint64_t CountOf(std::size_t least_bytes) {
+    const std::uint64_t count = Varint();
+    if (ok_ && least_bytes > 0 && count > rest_.size() / least_bytes) Fail();
+    return ok_ ? count : 0;
+  }
 
   void Fail() {
     ok_ = false;
@@ -93,8 +100,14 @@ class Decoder {
   std::size_t left() const { return rest_.size(); }
 
  private:
+  struct Number {
+    std::uint64_t value = 0;
+    std::size_t bytes = 0;  // 0: malformed
+  };
+
   std::uint64_t Fixed(std::size_t width);
-  std::uint64_t LongVarint();
+  // Static, and its callers are inlined, so that a decoder can stay in registers.
+  static Number LongVarint(std::string_view bytes);
   std::uint8_t TakeByte() {
     const auto byte = static_cast<std::uint8_t>(rest_.front());
     rest_.remove_prefix(1);

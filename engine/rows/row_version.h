@@ -25,14 +25,14 @@ constexpr bool IsOver(std::uint64_t expiry_ms, std::uint64_t date_ms) {
   return expiry_ms != 0 && expiry_ms <= date_ms;
 }
 
-void EncodeVersion(const Version& version, auto& encoder) {
+[[gnu::always_inline]] inline void EncodeVersion(const Version& version, auto& encoder) {
   encoder.Varint(version.era);
   encoder.Varint(version.ord);
   encoder.Varint(version.origin);
 }
 
 // Fails the decoder if a part does not fit its type.
-inline Version DecodeVersion(Decoder& decoder) {
+[[gnu::always_inline]] inline Version DecodeVersion(Decoder& decoder) {
   const std::uint64_t era = decoder.Varint();
   const std::uint64_t ord = decoder.Varint();
   const std::uint64_t origin = decoder.Varint();
