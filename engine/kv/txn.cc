@@ -438,7 +438,7 @@ std::string Render(const Txn& txn) {
   return out;
 }
 
-void AppendResult(const TxnResult& result, std::string& results) {
+[[gnu::flatten]] void AppendResult(const TxnResult& result, std::string& results) {
   constexpr std::size_t kMaxNumberBytes = 7 * kMaxVarintBytes;  // of an operation or a row
   std::size_t bytes = 2 * kMaxVarintBytes + 1;
   for (const OpResult& op : result.results) {
@@ -467,18 +467,18 @@ bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results) {
   return decoder.in.done();
 }
 
-std::size_t ResultReader::Next(std::size_t max_txns, TxnResult& result) {
+[[gnu::flatten]] std::size_t ResultReader::Next(std::size_t max_txns, TxnResult& result) {
   FieldDecoder decoder{Decoder(rest_)};
   DecodeResultHead(decoder.in, result);
+  const std::string_view head = rest_.substr(0, rest_.size() - decoder.in.left());
   result.results.reserve(max_txns);
-  DecodeOpResults(decoder, result.results);
-  std::size_t txns = 1;
-  for (; txns < max_txns && decoder.in.left() > 0 && result.status == ReplyStatus::kOk; ++txns) {
-    FieldDecoder ahead = decoder;
-    TxnResult next;
-    DecodeResultHead(ahead.in, next);
-    if (next.status != result.status || next.revision != result.revision) break;
-    DecodeOpResults(decoder = ahead, result.results);
+  std::size_t txns = 0;
+  for (;;) {
+    DecodeOpResults(decoder, result.results);
+    if (++txns >= max_txns || result.status != ReplyStatus::kOk ||
+        !rest_.substr(rest_.size() - decoder.in.left()).starts_with(head))
+      break;
+    decoder.in.Raw(head.size());
   }
   REQUIRE(decoder.in.ok());
   rest_ = decoder.in.Rest();

@@ -57,15 +57,9 @@ class QuerySource final : public TxnSource {
         limits_(*context.limits) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
-    const absl::StatusOr<std::string_view> stored = rows_.Peek(key, last_);
-    if (!stored.ok()) return stored.status();
-    if (stored->empty()) return TxnRow{};
-    RowView row;
-    if (!DecodeRow(*stored, row)) return absl::DataLossError("a stored row is malformed");
-    const bool has_expired = IsOver(row.expiry_ms, rows_.date_ms());
-    SOMETIMES(has_expired && meta_.mode.mode == Mode::kEventual, "expiry.hidden_by_the_date");
-    if (has_expired || row.tombstone()) return TxnRow{};
-    return TxnRow{row.value, row.version, row.expiry_ms};
+    absl::StatusOr<TxnRow> found(absl::in_place);
+    if (absl::Status read = Read(key, *found); !read.ok()) found = std::move(read);
+    return found;
   }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                            std::string_view to) override {
@@ -97,14 +91,31 @@ class QuerySource final : public TxnSource {
     return scanned;
   }
   std::uint64_t StoredKeys() const override { return meta_.size.rows; }
+  // Between transactions.
+  void ForgetKeys() { keys_.clear(); }
 
  private:
+  // Leaves `found` as it is if the key is absent.
+  absl::Status Read(std::string_view key, TxnRow& found) {
+    const absl::StatusOr<std::string_view> stored = rows_.Peek(key, last_);
+    if (!stored.ok() || stored->empty()) return stored.status();
+    if (!DecodeRow(*stored, row_)) return absl::DataLossError("a stored row is malformed");
+    const bool has_expired = IsOver(row_.expiry_ms, rows_.date_ms());
+    SOMETIMES(has_expired && meta_.mode.mode == Mode::kEventual, "expiry.hidden_by_the_date");
+    if (has_expired || row_.tombstone()) return absl::OkStatus();
+    found.value.emplace(row_.value.data(), row_.value.size());
+    found.version = row_.version;
+    found.expiry_ms = row_.expiry_ms;
+    return absl::OkStatus();
+  }
+
   const RowOverlay& rows_;
   const KvMeta& meta_;
   TombstoneRuns* const runs_;
   const std::size_t page_rows_;
   const KvLimits& limits_;
   std::string last_;
+  RowView row_;
   RangeKeys keys_;
 };
 
@@ -338,10 +349,10 @@ absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Record
 }
 
 absl::Status AnswerNext(BatchRun& run, const TxnContext& context, const RowOverlay& rows,
-                        const KvMeta& meta, TombstoneRuns* runs) {
+                        const KvMeta& meta, QuerySource& source) {
   if (const auto* const request = run.TakeHistoryRequest())
     return SetHistoryEffect(history::AnswerRequest(*request, context, rows, meta), run.effect());
-  QuerySource source(rows, meta, runs, context);
+  source.ForgetKeys();
   return run.EvaluateNext(QueryLimitsOf(run.next(), context), source);
 }
 
@@ -374,8 +385,9 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
   BatchRun run(batch, rows, context.sizes);
   if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
   run.ExpectRevision(meta.revision);
+  QuerySource source(rows, meta, runs, context);
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
-    if (absl::Status evaluated = AnswerNext(run, context, rows, meta, runs); !evaluated.ok())
+    if (absl::Status evaluated = AnswerNext(run, context, rows, meta, source); !evaluated.ok())
       return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);
@@ -389,7 +401,8 @@ absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
   const TxnBatch batch{context.clock, {txn}};
   BatchRun run(batch, rows, context.sizes);
   REQUIRE(!run.writes());
-  if (absl::Status evaluated = AnswerNext(run, context, rows, meta, runs); !evaluated.ok())
+  QuerySource source(rows, meta, runs, context);
+  if (absl::Status evaluated = AnswerNext(run, context, rows, meta, source); !evaluated.ok())
     return evaluated;
   run.effect().result.revision = meta.revision;
   return std::move(run.effect().result);

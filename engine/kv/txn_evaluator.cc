@@ -55,7 +55,7 @@ class TxnEvaluator {
   }
 
  private:
-  void Run(const GetOp& op, OpResult& result) {
+  [[gnu::flatten]] void Run(const GetOp& op, OpResult& result) {
     const TxnRow row = Find(op.key);
     if (!row.value) {
       result.status = OpStatus::kNotFound;
@@ -64,7 +64,9 @@ class TxnEvaluator {
     result.number = static_cast<std::int64_t>(row.value->size());
     result.version = row.version;
     result.expiry_ms = row.expiry_ms;
-    if (op.with_value) result.value = Returned(*row.value);
+    if (!op.with_value) return;
+    CountReturned(row.value->size());
+    result.value.emplace(std::move(effect_.spare_value)).assign(*row.value);
   }
 
   void Run(const RangeOp& op, OpResult& result) {
@@ -294,9 +296,12 @@ class TxnEvaluator {
   }
   void Erase(std::string_view key) { effect_.writes[key] = {}; }
 
-  std::string Returned(std::string_view bytes) {
-    effect_.reply_bytes += bytes.size();
+  void CountReturned(std::size_t bytes) {
+    effect_.reply_bytes += bytes;
     is_too_big_ |= effect_.reply_bytes > context_.reply_space;
+  }
+  std::string Returned(std::string_view bytes) {
+    CountReturned(bytes.size());
     return std::string(bytes);
   }
   bool has_failed() const { return is_too_big_ || !failure_.ok(); }

@@ -96,10 +96,15 @@ struct TxnEffect {
   const ClaimOp* claim = nullptr;  // the last one that ran
   BatchOp batch;                   // likewise
   bool deletes_range = false;      // even an empty one
+  std::string spare_value;         // memory for the next value that a get returns
 
   // Keeps the allocated memory.
   void Reset(ReplyStatus status) {
     result.status = status;
+    if (!result.results.empty()) {
+      if (std::optional<std::string>& value = result.results.front().value)
+        spare_value = *std::move(value);
+    }
     result.results.clear();
     writes.clear();
     reply_bytes = 0;

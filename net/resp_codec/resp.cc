@@ -153,7 +153,7 @@ absl::StatusOr<RespReader::Step> RespReader::Read(std::string_view bytes, const 
   }
   absl::StatusOr<Step> step = ReadArray(bytes, limits);
   if (!step.ok() || step->used == 0) return step;
-  for (const Span& span : spans_) words.push_back(bytes.substr(span.offset, span.size));
+  for (const Span& span : spans_) words.emplace_back(bytes.data() + span.offset, span.size);
   at_ = missing_words_ = total_bytes_ = 0;
   spans_.clear();
   if (spans_.capacity() > kKeptSpans) spans_.shrink_to_fit();

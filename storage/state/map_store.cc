@@ -201,8 +201,11 @@ absl::StatusOr<LentRow> MapStore::Lend(const MapSpace& space, std::string_view k
   if (!row.ok() || row->is_summary) return row;
   std::optional<std::string_view>& bytes = row->bytes;
   if (!bytes) return row;
-  bytes = Unseal(whole, *bytes, seed_);
-  if (!bytes) row = RowLoss(whole);
+  if (Unseal(whole, *bytes, seed_)) {
+    bytes->remove_suffix(kSealBytes);
+  } else {
+    row = RowLoss(whole);
+  }
   return row;
 }
 
