@@ -11,18 +11,19 @@ std::int64_t SecondOf(MonoTime time) { return time.ns / Seconds(1).ns; }
 
 void ServerStats::CountCall(const CommandInfo* command, std::string_view reply, MonoTime now) {
   if (command == nullptr) return;
+  CountCalls(*command, 1, now);
+  if (reply.starts_with('-')) CountReplies(command, 1, 1, Duration());
+}
+
+void ServerStats::CountCalls(const CommandInfo& command, std::size_t count, MonoTime now) {
   if (SecondOf(now) != last_second) {
     calls_in_second_before = CallsPerSecond(now);
     calls_in_last_second = 0;
     last_second = SecondOf(now);
   }
-  ++calls_in_last_second;
-  ++calls;
-  CommandStats& stats = commands[command];
-  ++stats.calls;
-  if (!reply.starts_with('-')) return;
-  ++stats.failed;
-  ++error_replies;
+  calls_in_last_second += count;
+  calls += count;
+  commands[&command].calls += count;
 }
 
 void ServerStats::CountRejection(const CommandInfo* command) {
@@ -30,14 +31,13 @@ void ServerStats::CountRejection(const CommandInfo* command) {
   if (command != nullptr) ++commands[command].rejected;
 }
 
-void ServerStats::CountLaterReply(const CommandInfo* command, std::string_view reply,
-                                  Duration waited) {
+void ServerStats::CountReplies(const CommandInfo* command, std::size_t replies, std::size_t errors,
+                               Duration waited) {
   if (command == nullptr) return;
   CommandStats& stats = commands[command];
-  stats.waited_us += static_cast<std::uint64_t>(waited.ns / 1'000);
-  if (!reply.starts_with('-')) return;
-  ++stats.failed;
-  ++error_replies;
+  stats.waited_us += replies * static_cast<std::uint64_t>(waited.ns / 1'000);
+  stats.failed += errors;
+  error_replies += errors;
 }
 
 void ServerStats::CountLookups(const CommandInfo* command, std::span<const OpResult> results) {

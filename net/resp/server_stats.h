@@ -27,8 +27,12 @@ struct CommandStats {
 struct ServerStats {
   // `command`: nullptr if it is unknown. `reply`: empty if it comes later.
   void CountCall(const CommandInfo* command, std::string_view reply, MonoTime now);
+  // Of commands whose replies come later.
+  void CountCalls(const CommandInfo& command, std::size_t count, MonoTime now);
   void CountRejection(const CommandInfo* command);
-  void CountLaterReply(const CommandInfo* command, std::string_view reply, Duration waited);
+  // `errors` of the `replies` are errors. `waited`: by each.
+  void CountReplies(const CommandInfo* command, std::size_t replies, std::size_t errors,
+                    Duration waited);
   // Counts hits and misses, if the command only reads keys.
   void CountLookups(const CommandInfo* command, std::span<const OpResult> results);
   // In the last complete second.

@@ -225,6 +225,12 @@ std::size_t Session::RunCommands(std::string_view bytes) {
   bool is_incomplete = false;
   std::size_t last_words = 0;  // of the previous command, if it has submitted a request
   TxnDraft draft{};
+  std::size_t joined = 0;  // commands that have joined the last request, and are not counted yet
+  const auto count_joined = [&] {
+    if (joined == 0) return;
+    commands_ += joined;
+    sessions_.stats.CountCalls(*pending_.back().command, std::exchange(joined, 0), last_at_);
+  };
   while (at < bytes.size() && !is_ending_ && !is_full()) {
     const absl::StatusOr<RespReader::Step> step = reader_.Read(bytes.substr(at), Limits(), words_);
     if (!step.ok()) {
@@ -234,8 +240,10 @@ std::size_t Session::RunCommands(std::string_view bytes) {
     if (step->found == RespReader::Found::kRequest && words_.size() == last_words &&
         step->used <= kMaxRunCommandBytes && ExtendLastRequest(draft)) {
       at += step->used;
+      ++joined;
       continue;
     }
+    count_joined();
     if (IsStranger() &&
         (stranger_asked_ > kStrangerLimits.bytes || stranger_told_ > kMaxToldToStranger)) {
       CutShort("NOAUTH too much data before authentication; send AUTH first");
@@ -250,6 +258,7 @@ std::size_t Session::RunCommands(std::string_view bytes) {
     stranger_told_ = IsStranger() ? stranger_told_ + out_.size() - told_before : 0;
     at += step->used;
   }
+  count_joined();
   if (words_.capacity() > kKeptWords) words_ = std::vector<std::string_view>();
   has_whole_request_ = at < bytes.size() && !is_incomplete;
   if (is_ending_) backlog_ = {};
@@ -275,8 +284,6 @@ bool Session::ExtendLastRequest(TxnDraft& draft) {
       !node().service.Extend(id_, draft.txn->then.front()))
     return false;
   ++last.commands;
-  ++commands_;
-  sessions_.stats.CountCall(&info, {}, last_at_);
   return true;
 }
 
@@ -430,16 +437,18 @@ bool Session::FormatResults() {
     const service::Result& result = taken.value();
     Pending& pending = pending_.front();
     has_formatted = true;
+    std::size_t errors = 0;
     for (std::size_t i = 0; i < result.txns; ++i) {
       const std::size_t start = out_.size();
       Format(pending, result, i);
-      if (pending.is_step && pending_.size() > 1) {
-        pending_.back().command = pending.command;
-        pending_.back().since = pending.since;
-      } else {
-        sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
-                                        node().now.mono - pending.since);
-      }
+      errors += start < out_.size() && out_[start] == '-' ? 1 : 0;
+    }
+    if (pending.is_step && pending_.size() > 1) {
+      pending_.back().command = pending.command;
+      pending_.back().since = pending.since;
+    } else {
+      sessions_.stats.CountReplies(pending.command, result.txns, errors,
+                                   node().now.mono - pending.since);
     }
     pending.commands -= result.txns;
     if (pending.commands > 0) continue;
