@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "absl/container/inlined_vector.h"
 #include "engine/base/match.h"
 #include "storage/keys.h"
 
@@ -243,10 +244,10 @@ absl::Status BufferedKv::WriteBatch(absl::FunctionRef<void()> write) {
 
 absl::Status BufferedKv::Write(KvBatch batch) {
   const Match write{[this](const KvPut& put) {
-                      Set({put.key, put.value});
+                      Set({put.key, put.value}, HashOfKey(put.key));
                     },
                     [this](const KvDelete& erase) {
-                      Set({erase.key, std::nullopt});
+                      Set({erase.key, std::nullopt}, HashOfKey(erase.key));
                     },
                     [this](KvDeleteRange& range) { Drop(std::move(range)); }};
   return WriteBatch([&] {
@@ -258,13 +259,16 @@ absl::Status BufferedKv::WriteRows(std::span<const KvDeleteRange> ranges,
                                    std::span<const KvRowView> rows) {
   return WriteBatch([&] {
     for (const KvDeleteRange& range : ranges) Drop(range);
-    for (const KvRowView& row : rows) Set(row);
+    absl::InlinedVector<std::string_view, 16> keys;
+    keys.reserve(rows.size());
+    for (const KvRowView& row : rows) keys.push_back(row.key);
+    const std::span<const std::uint32_t> hashes = cache_.Expect(keys);
+    for (std::size_t i = 0; i < rows.size(); ++i) Set(rows[i], hashes[i]);
   });
 }
 
-void BufferedKv::Set(const KvRowView& write) {
+void BufferedKv::Set(const KvRowView& write, std::uint32_t hash) {
   if (IsSpanKey(write.key)) return open_->SetUncached(write);
-  const std::uint32_t hash = HashOfKey(write.key);
   PackedRow* const last = cache_.Find(write.key, hash);
   const bool keeps_key = last != nullptr && last->value() && write.value;
   if (!keeps_key && !known_.empty()) known_.OnWrite(write);

@@ -101,7 +101,7 @@ class BufferedKv final : public Kv {
   absl::Status WriteBatch(absl::FunctionRef<void()> write);
   // All need the lock.
   bool IsDropped(std::string_view key) const;
-  void Set(const KvRowView& write);
+  void Set(const KvRowView& write, std::uint32_t hash);
   void Drop(KvDeleteRange range);
   void EndLayer() const;
   void AdoptSynced() const;

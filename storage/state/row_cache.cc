@@ -2,14 +2,11 @@
 
 #include <algorithm>
 
-#include "absl/container/inlined_vector.h"
-
 namespace quorate {
 namespace {
 
-constexpr std::size_t kCacheLineBytes = 64;
-constexpr std::size_t kPrefetchedRowBytes = 8 * kCacheLineBytes;  // the processor detects the rest
-constexpr std::size_t kRowsAhead = 4;                             // that a loop prefetches for
+constexpr std::size_t kRowsAhead = 4;  // that a loop prefetches for
+constexpr std::size_t kKeptHashes = 16'384;
 // One call of `Evict` gives second chances in so many chunks, which bounds its time.
 constexpr int kMaxSparingChunks = 16;
 constexpr int kChunksPerSweepStep = 4;
@@ -27,24 +24,26 @@ void RowCache::SetMaxBytes(std::size_t max_bytes) {
   summaries_.SetMaxBytes(max_bytes / 3 * 2);
 }
 
-// A lookup misses the processor's caches three times in a row: index, header, value. Each step runs for all keys at once, so
-// that their misses overlap.
+// A lookup misses the processor's caches twice in a row: in the index, and in the row. The processor can wait for only a few
+// misses at once, so the rows are requested one at a time, between the work on earlier ones.
+std::span<const std::uint32_t> RowCache::Expect(std::span<const std::string_view> keys) {
+  if (expected_.capacity() > kKeptHashes) expected_ = std::vector<std::uint32_t>();
+  expected_.clear();
+  for (const std::string_view key : keys) index_.Prefetch(expected_.emplace_back(HashOfKey(key)));
+  for (next_expected_ = 0; next_expected_ < std::min(kRowsAhead, keys.size()); ++next_expected_)
+    index_.PrefetchRow(expected_[next_expected_]);
+  return expected_;
+}
+
 std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_view> keys,
                                                  ReadNeed need) {
-  absl::InlinedVector<std::uint32_t, 256> hashes;
-  for (const std::string_view key : keys) index_.Prefetch(hashes.emplace_back(HashOfKey(key)));
-  for (const std::uint32_t hash : hashes) __builtin_prefetch(index_.Guess(hash));
+  const std::span<const std::uint32_t> hashes = Expect(keys);
+  const bool is_hash_enough = max_bytes_ >= kBytesPerIndexShard && erased_.empty();
   std::vector<std::string_view> missing;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const PackedRow* const row = Peek(keys[i], hashes[i]);
-    if (row == nullptr) {
-      missing.push_back(keys[i]);
-      if (need == ReadNeed::kSummary) summaries_.Prefetch(keys[i]);
-      continue;
-    }
-    const std::size_t bytes = std::min(row->footprint(), kPrefetchedRowBytes);
-    for (std::size_t at = kCacheLineBytes; at < bytes + kCacheLineBytes; at += kCacheLineBytes)
-      __builtin_prefetch(reinterpret_cast<const char*>(row) + std::min(at, bytes - 1));
+    if (is_hash_enough ? index_.Contains(hashes[i]) : Peek(keys[i], hashes[i]) != nullptr) continue;
+    missing.push_back(keys[i]);
+    if (need == ReadNeed::kSummary) summaries_.Prefetch(keys[i]);
   }
   if (need == ReadNeed::kSummary)
     std::erase_if(missing, [this](std::string_view key) { return FindSummary(key).has_value(); });

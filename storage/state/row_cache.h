@@ -52,6 +52,7 @@ class RowCache {
   }
   // Marks the row as used. nullptr: there is none. Valid until the next `Evict`.
   PackedRow* Find(std::string_view key, std::uint32_t hash) {
+    if (next_expected_ < expected_.size()) index_.PrefetchRow(expected_[next_expected_++]);
     PackedRow* const row = Peek(key, hash);
     if (row != nullptr) row->is_used = !std::exchange(row->is_prefetched, false);
     return row;
@@ -60,7 +61,10 @@ class RowCache {
   OptionalBytes FindSummary(std::string_view key) const {
     return erased_.LastCovering(key) == 0 ? summaries_.Find(key) : std::nullopt;
   }
-  // Loads what is cached of the keys into the processor's caches. Returns the keys of which not enough is cached.
+  // The next calls of `Find` are probably for these keys, in order. Each then loads a later row into the processor's caches.
+  // Returns their hashes, which are valid until the next call.
+  std::span<const std::uint32_t> Expect(std::span<const std::string_view> keys);
+  // As `Expect`. Returns the keys of which not enough is cached. A large cache may leave out one whose hash is that of a cached key.
   std::vector<std::string_view> Prefetch(std::span<const std::string_view> keys, ReadNeed need);
 
   // Indexes a row of the write buffer. Its chunk must stay alive until it is adopted.
@@ -94,6 +98,8 @@ class RowCache {
 
   std::size_t max_bytes_;
   RowIndex index_;
+  std::vector<std::uint32_t> expected_;  // hashes
+  std::size_t next_expected_ = 0;        // the first whose row has not been prefetched
   SummaryCache summaries_;
   Summarizer summarizer_;
   std::string summary_;             // reused

@@ -5,6 +5,7 @@
 //   A large index consists of many such tables, which grow one at a time, so growing never pauses its owner for long.
 // Invariants: exactly the rows in the index have `is_indexed` set. With one shard, its size depends on the number of rows alone.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
@@ -15,6 +16,12 @@
 
 namespace quorate {
 
+// Without the `asm`, GCC takes a function that only prefetches for one without effects, and removes its calls.
+inline void PrefetchLine(const void* address) {
+  __builtin_prefetch(address);
+  asm volatile("");
+}
+
 class RowIndexShard {
  public:
   explicit RowIndexShard(std::size_t grow_at_percent) : grow_at_percent_(grow_at_percent) {}
@@ -23,11 +30,18 @@ class RowIndexShard {
   PackedRow* Find(std::string_view key, std::uint32_t hash) const {
     return slots_[PositionOf(hash, [key](const PackedRow& row) { return row.key() == key; })].row;
   }
-  // Most likely the row of the key with this hash. It reads no row.
-  const PackedRow* Guess(std::uint32_t hash) const {
-    return slots_[PositionOf(hash, [](const PackedRow& /*row*/) { return true; })].row;
+  // Whether a key with this hash has a row. It reads no row.
+  bool Contains(std::uint32_t hash) const { return FirstSlotWith(hash).row != nullptr; }
+  // These load into the processor's caches the key's slot, and the start of what is most likely its row.
+  void Prefetch(std::uint32_t hash) const { PrefetchLine(&slots_[hash & mask()]); }
+  void PrefetchRow(std::uint32_t hash) const {
+    const Slot& slot = FirstSlotWith(hash);
+    if (slot.row == nullptr) return;
+    const char* const row = reinterpret_cast<const char*>(slot.row);
+    const std::size_t bytes = std::min<std::size_t>(slot.footprint, kPrefetchedRowBytes);
+    for (std::size_t at = 0; at < bytes; at += kCacheLineBytes) PrefetchLine(row + at);
+    PrefetchLine(row + bytes - 1);
   }
-  void Prefetch(std::uint32_t hash) const { __builtin_prefetch(&slots_[hash & mask()]); }
 
   // Replaces the row with the same key, if there is one.
   void Insert(PackedRow& row) {
@@ -39,7 +53,7 @@ class RowIndexShard {
     } else {
       slot.row->is_indexed = false;
     }
-    slot = {&row, row.hash()};
+    slot = {&row, row.hash(), static_cast<std::uint32_t>(row.footprint())};
     row.is_indexed = true;
   }
 
@@ -61,9 +75,12 @@ class RowIndexShard {
 
  private:
   static constexpr std::size_t kMinSlots = 8;
+  static constexpr std::size_t kCacheLineBytes = 64;
+  static constexpr std::size_t kPrefetchedRowBytes = 512;  // the processor detects the rest
   struct Slot {
     PackedRow* row = nullptr;
     std::uint32_t hash = 0;
+    std::uint32_t footprint = 0;
   };
 
   std::size_t mask() const { return slots_.size() - 1; }
@@ -76,6 +93,10 @@ class RowIndexShard {
     while (slots_[at].row != nullptr && (slots_[at].hash != hash || !matches(*slots_[at].row)))
       at = Next(at);
     return at;
+  }
+
+  const Slot& FirstSlotWith(std::uint32_t hash) const {
+    return slots_[PositionOf(hash, [](const PackedRow& /*row*/) { return true; })];
   }
 
   void Resize(std::size_t size) {
@@ -100,7 +121,8 @@ class RowIndex {
   PackedRow* Find(std::string_view key, std::uint32_t hash) const {
     return shards_[ShardOf(hash)].Find(key, hash);
   }
-  const PackedRow* Guess(std::uint32_t hash) const { return shards_[ShardOf(hash)].Guess(hash); }
+  bool Contains(std::uint32_t hash) const { return shards_[ShardOf(hash)].Contains(hash); }
+  void PrefetchRow(std::uint32_t hash) const { shards_[ShardOf(hash)].PrefetchRow(hash); }
   void Prefetch(std::uint32_t hash) const { shards_[ShardOf(hash)].Prefetch(hash); }
   void Insert(PackedRow& row) { Change<&RowIndexShard::Insert>(row); }
   void Erase(PackedRow& row) { Change<&RowIndexShard::Erase>(row); }
