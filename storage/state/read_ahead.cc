@@ -147,8 +147,11 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
   }
   if (from >= *to) return found;
   // A scan of rows can pass any number of deleted ones.
-  if (!avoids_disk_ || (IsSpanKey(from) && MayReadDisk(from)))
-    return Timed(from, [&] { return disk_.Scan(from, to, limit); });
+  if (!avoids_disk_ || (IsSpanKey(from) && MayReadDisk(from))) {
+    absl::StatusOr<KvPage> page = Timed(from, [&] { return disk_.Scan(from, to, limit); });
+    if (page.ok() && page->rows.empty()) KeepEndOfRun(from, *to);
+    return page;
+  }
   KvLimit wanted = kFirstMissingPage;
   const auto next = by_from_.lower_bound(from);
   if (next != by_from_.begin() && std::prev(next)->second->to == from) {
@@ -159,6 +162,15 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
   has_failed_ = true;
   NoteMissing({std::string(from), std::string(*to), wanted});
   return DiskNeeded();
+}
+
+// Watches read each new change, and would otherwise search all files for it.
+void ReadAhead::KeepEndOfRun(std::string_view from, std::string_view to) const {
+  const std::string_view run = ChangeRunOf(from);
+  if (run.empty() || !to.starts_with(run) || max_bytes_ == 0) return;
+  std::string end = AfterPrefix(std::string(run));
+  const absl::StatusOr<KvPage> rest = disk_.Scan(to, end, {.rows = 1, .bytes = 1});
+  if (rest.ok() && rest->rows.empty()) Keep({std::string(from), std::move(end)});
 }
 
 bool ReadAhead::TryWithoutDisk(absl::FunctionRef<void()> read) {
@@ -208,7 +220,10 @@ std::optional<ReadAhead::Page> ReadAhead::Read(const Request& request) const {
 
 void ReadAhead::Add(Page page, std::uint32_t first_unsynced_layer) {
   CountRead(page.from, page.was_quick);
-  if (first_unsynced_layer != layer_) return;
+  if (first_unsynced_layer == layer_) Keep(std::move(page));
+}
+
+void ReadAhead::Keep(Page page) const {
   if (const Page* const other = Covering(page.from); other != nullptr && other->to >= page.to)
     return;
   for (auto other = by_from_.lower_bound(page.from);
@@ -220,7 +235,7 @@ void ReadAhead::Add(Page page, std::uint32_t first_unsynced_layer) {
   while (bytes_ > max_bytes_) Erase(pages_.begin());
 }
 
-void ReadAhead::Erase(Pages::iterator page) {
+void ReadAhead::Erase(Pages::iterator page) const {
   bytes_ -= MemoryOf(*page);
   by_from_.erase(page->from);
   pages_.erase(page);

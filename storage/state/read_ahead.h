@@ -5,6 +5,7 @@
 //   A read of the past needs several rows of a history's spans, one after the other, and each failed try costs more than a read from
 //   the page cache. So tries read those from the disk for as long as that has been quick. A try that has read a span looks up
 //   current rows in the same way. They are timed apart, because one kind may be cached and the other not.
+//   A scan that finds the end of a run of changes (keys.h) leaves an empty page, so newer changes are read from the buffer alone.
 // Invariants: pages are dropped when a write layer has been synced. Until then the buffer has every layer that the disk may
 //   have received since a page was read. No page contains another.
 // Limits: `max_bytes`; the least recently used page is dropped. With 0, every read goes to the disk.
@@ -89,14 +90,17 @@ class ReadAhead final : public KvReader {
   template <class DiskRead>
   auto Timed(std::string_view key, DiskRead read) const;
   void NoteMissing(Request request) const;
-  void Erase(Pages::iterator page);
+  // Requires: the disk has no rows in this range.
+  void KeepEndOfRun(std::string_view from, std::string_view to) const;
+  void Keep(Page page) const;
+  void Erase(Pages::iterator page) const;
 
   const Kv& disk_;
   const std::size_t max_bytes_;
   std::uint32_t layer_ = 0;
   mutable Pages pages_;
-  std::map<std::string_view, Pages::iterator> by_from_;
-  std::size_t bytes_ = 0;
+  mutable std::map<std::string_view, Pages::iterator> by_from_;
+  mutable std::size_t bytes_ = 0;
   std::function<MonoTime()> clock_;
   mutable std::uint32_t quick_span_reads_ = 0;  // since the last slow one
   mutable std::uint32_t quick_row_reads_ = 0;

@@ -30,6 +30,7 @@ class CountingDisk final : public Kv {
   absl::StatusOr<KvPage> Scan(std::string_view from, OptionalBytes to,
                               KvLimit limit) const override {
     absl::StatusOr<KvPage> page = rows_.Scan(from, to, limit);
+    ++scans;
     scanned_rows += page.ok() ? page->rows.size() : 0;
     return page;
   }
@@ -41,6 +42,7 @@ class CountingDisk final : public Kv {
   }
 
   mutable std::size_t reads = 0;
+  mutable std::size_t scans = 0;
   mutable std::size_t scanned_rows = 0;
 
  private:
@@ -684,6 +686,30 @@ TEST(BufferedKv, ALayerOfVeryManyRowsIsScannedInOrder) {
     ASSERT_EQ(at.row()->key(), key(rows++));
   EXPECT_EQ(rows, kRows);
   EXPECT_EQ(layer.Find(key(0))->value(), longer);
+}
+
+TEST(BufferedKv, ReadsTheNewestChangesWithoutTheDisk) {
+  CountingDisk disk;
+  BufferedKv kv(disk, kMiB);
+  const auto key_of = [](int number) {
+    return absl::StrCat(TablePrefix(kSpace, Table::kChanges), "e", 1000 + number);
+  };
+  const auto count_rows = [&](int from, int to) {
+    return kv.Scan(key_of(from), key_of(to), kAll)->rows.size();
+  };
+  for (int first = 0; first < 300; first += 100) {
+    const std::size_t scans = disk.scans;
+    for (int number = first; number < first + 100; ++number) {
+      ASSERT_TRUE(kv.Write({KvPut{key_of(number), "change"}}).ok());
+      ASSERT_EQ(count_rows(number, number + 1), 1U);
+    }
+    EXPECT_EQ(disk.scans - scans, 2U);
+    ASSERT_TRUE(kv.Sync().ok());
+    EXPECT_EQ(count_rows(first, first + 100), 100U);
+  }
+  // A gap before stored changes is not the end.
+  EXPECT_EQ(kv.Scan(key_of(5) + "a", key_of(6), kAll)->rows.size(), 0U);
+  EXPECT_EQ(count_rows(6, 300), 294U);
 }
 
 }  // namespace
