@@ -60,6 +60,8 @@ void PauseListening(const Fd& listener);
 bool ResumeListening(const Fd& listener);
 // The next one that has come in; nullopt: there is none, or no descriptor is left for it.
 std::optional<Fd> Accept(const Fd& listener);
+// By a client port in one event-loop iteration. Otherwise a storm of new connections would hold the loop for as long as it lasts.
+inline constexpr int kAcceptsAtOnce = 64;
 // Where it comes from, "" if it is gone already.
 std::string PeerOf(const Fd& connection);
 

@@ -225,7 +225,9 @@ void Server::OnReady(Readiness /*ready*/) {
 }
 
 void Server::AcceptFrom(const Fd& listener) {
-  while (std::optional<Fd> fd = Accept(listener)) {
+  for (int accepted = 0; accepted < kAcceptsAtOnce; ++accepted) {
+    std::optional<Fd> fd = Accept(listener);
+    if (!fd) return;
     if (!HasDescriptors(1)) continue;
     EndWhenSilent(*fd, kDeadPeerSeconds);
     ++last_id_;

@@ -254,7 +254,9 @@ RespServer::Connection* RespServer::Find(ClientId client) const {
 }
 
 void RespServer::AcceptFrom(const RespListener& listener) {
-  while (std::optional<Fd> fd = Accept(listener.fd)) {
+  for (int accepted = 0; accepted < kAcceptsAtOnce; ++accepted) {
+    std::optional<Fd> fd = Accept(listener.fd);
+    if (!fd) return;
     if (connections_.size() + node_.grpc_descriptors >= settings_.max_clients) {
       ++counters_.refused_clients;
       ++sessions_.stats.rejected_connections;
