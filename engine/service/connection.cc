@@ -238,8 +238,11 @@ std::optional<Result> Connection::TakeResult() {
 void Connection::Start(const Context& context, SharedParts& parts) {
   claimed_until_ = kNever;
   may_extend_ = false;
-  for (const std::uint64_t end = first_ + slots_.size(); next_ < end; ++next_) {
+  for (; next_ < first_ + slots_.size(); ++next_) {
     if (finished_ < sequence_end_ || StartsSequence(context, parts.sequences)) break;
+    // Whether a transaction waits for a drain depends on its own key.
+    if (SlotOf(next_).txns > 1 && KeyPathOf(context, SlotOf(next_)).kind == KeyPath::Kind::kWait)
+      SplitNextRun();
     Slot& slot = SlotOf(next_);
     if (!TryStart(context, parts, slot)) break;
     queued_bytes_ -= slot.request_bytes;
@@ -247,6 +250,19 @@ void Connection::Start(const Context& context, SharedParts& parts) {
   batching_in_.reset();
   queuing_in_.reset();
   SendReads(context, parts.reads);
+}
+
+void Connection::SplitNextRun() {
+  Slot& first = SlotOf(next_);
+  Slot rest(Request(first.request), first.scope);
+  rest.txns = std::exchange(first.txns, 1) - 1;
+  rest.request_bytes = std::exchange(first.request_bytes, 0);
+  OwnedTxn& ops = std::get<Execute>(rest.request).txn;
+  std::get<Execute>(first.request).txn = OwnedTxn{ops->then.front()};
+  ops.KeepLast(rest.txns);
+  Analyze(first);
+  Analyze(rest);
+  slots_.insert(slots_.begin() + static_cast<std::ptrdiff_t>(next_ - first_ + 1), std::move(rest));
 }
 
 bool Connection::StartsSequence(const Context& context, Sequences& sequences) {

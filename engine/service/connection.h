@@ -134,6 +134,8 @@ class Connection final : public ConnectionView {
   static void Analyze(Slot& slot);
   // nullopt: it goes to the engine.
   std::optional<Result> ResultWithoutEngine(const Context& context, Slot& slot);
+  // Makes the first transaction of the next request, which is a run, a request of its own.
+  void SplitNextRun();
   // false: the next request is to start by itself.
   bool StartsSequence(const Context& context, Sequences& sequences);
   bool TryStart(const Context& context, SharedParts& parts, Slot& slot);

@@ -327,6 +327,18 @@ TEST_F(FallbackService, OnlyRequestsForItsKeysWaitForTheDrain) {
   EXPECT_FALSE(reaches_engine(service_->Open(), RangeOp{}));
 }
 
+TEST_F(FallbackService, OnlyTheTransactionsOfARunThatHaveItsKeysWait) {
+  Enter();
+  Set("k", "1");
+  HealWithoutDrain();
+  service_->Submit(client_, Execute{{GetOp{"a"}}});
+  for (const char* const key : {"k", "b"}) ASSERT_TRUE(service_->Extend(client_, GetOp{key}));
+  const std::vector<ClientRequest> requests = service_->TakeRequests(cluster_.now());
+  ASSERT_EQ(requests.size(), 1U);
+  sent_[cluster_.Ask(node_, requests[0])] = requests[0].id;
+  for (const char* const value : {"nil", "1"}) EXPECT_EQ(Shown(Await(client_)), value);
+}
+
 TEST_F(FallbackService, RefreshesKeepKeysAliveBeyondTheirFirstExpiryTime) {
   constexpr Ttl kTtl{Ttl::Kind::kRelative, 3000};
   Set("stored", "s", kTtl);
