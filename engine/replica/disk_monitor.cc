@@ -119,11 +119,14 @@ bool DiskMonitor::IsSlow(const StepContext& step) {
   outlier_since_ = IsOutlier(step, notice_.sync_time) ? std::min(outlier_since_, now) : kNever;
   // If all disks have slowed down together, the peers' next notices show it.
   const Duration until_confirmed = ClusterClock::kNoticeEvery + step.options.election_timeout_max;
+  // Only a slow sync confirms it. In an idle time, the median may be left over from a slowdown that has ended.
+  const bool is_confirmed = std::ranges::any_of(syncs_, [&](const Sync& sync) {
+    return outlier_since_ <= sync.at - until_confirmed && IsOutlier(step, sync.took);
+  });
   // If all are backlogged, a node's verdict reverses those of its peers. Without a pause, they would flood each other with notices.
   const bool may_be_slow = notice_.condition >= DiskCondition::kSlow ||
                            now - fault_ended_at_ >= step.options.election_timeout_max;
-  return outlier_since_ <= now - until_confirmed ||
-         (may_be_slow && is_mostly_backlogged_ && AreMostPeersHealthy(step));
+  return is_confirmed || (may_be_slow && is_mostly_backlogged_ && AreMostPeersHealthy(step));
 }
 
 DiskCondition DiskMonitor::Judge(const StepContext& step) {

@@ -108,6 +108,21 @@ TEST(EquallySlowDisks, AFastCandidateWaitsForTheOnlyOtherVoter) {
   EXPECT_EQ(test.cluster.LeaderOf(), kB);
 }
 
+TEST(SlowDisk, CostsTheRoleOnlyIfALaterSyncConfirmsIt) {
+  for (const bool has_ended : {true, false}) {
+    SlowDisks test(3);
+    test.SlowAll(Milliseconds(10));
+    for (int write = 0; write < 8; ++write) ASSERT_TRUE(test.Writes(kA));
+    test.Slow(kA, Milliseconds(80));
+    for (int write = 0; write < 6; ++write) ASSERT_TRUE(test.Writes(kA));
+    if (has_ended) test.Slow(kA, Milliseconds(10));
+    test.Run(Milliseconds(2500));
+    ASSERT_TRUE(test.Writes(kA));
+    test.Run(Seconds(2));
+    EXPECT_EQ(test.cluster.LeaderOf() == kA, has_ended);
+  }
+}
+
 TEST(HungDisks, OfAllNodesLeaveTheLeaderServingReads) {
   SlowDisks test(3);
   const Term term = test.cluster.raft(kA).term();
