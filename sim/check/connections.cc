@@ -159,6 +159,8 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
   const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure()) &&
                       !(point->by_fallback && point->dot == OriginAt{});
   Finished later{std::move(submitted), *point, writes, std::nullopt};
+  later.is_empty_write = shape.writes && !writes && point->by_fallback;
+  later.answered_at = verdicts_.event();
   if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
   if (shape.history_keys)
     later.keys.emplace(shape.history_keys->begin(), shape.history_keys->end());
@@ -284,7 +286,10 @@ bool ConnectionCheck::Finished::Overlaps(const Finished& other) const {
 
 void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later) {
   const bool overlap = earlier.Overlaps(later);
-  const bool both_read = !earlier.writes && !later.writes;
+  // A write runs concurrently with requests for other keys, before it is known whether it will store anything.
+  const bool may_be_reordered = (earlier.is_empty_write || later.is_empty_write) &&
+                                later.submitted.event < earlier.answered_at;
+  const bool both_read = !earlier.writes && !later.writes && !may_be_reordered;
   if (earlier.submitted.group != later.submitted.group || (!both_read && !overlap)) return;
   const SerialPoint& a = earlier.point;
   const SerialPoint& b = later.point;

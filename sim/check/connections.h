@@ -64,6 +64,8 @@ class ConnectionCheck {
     SerialPoint point;
     bool writes = false;
     std::optional<std::set<std::string>> keys;  // nullopt: all
+    bool is_empty_write = false;                // fallback had nothing to store for it
+    std::uint64_t answered_at = 0;              // an event
     bool Overlaps(const Finished& other) const;
   };
   struct Connection {

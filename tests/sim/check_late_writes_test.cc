@@ -278,6 +278,30 @@ TEST_F(LateWriteChecks, ANodeShowsItsWriteUntilItHasAppliedTheVerdict) {
   EXPECT_EQ(found(), "FALLBACK-2");
 }
 
+TEST_F(LateWriteChecks, AnEmptyWriteMayOvertakeOnlyAConcurrentReadOfOtherKeys) {
+  CommitOp(DeleteOp{"absent"});
+  const std::string refresh =
+      EncodedTxn({ExpireOp{.key = "other", .ttl = {Ttl::Kind::kRelative, 5}}});
+  const auto submit = [&](const std::string& txn) {
+    connections.OnSubmitted(client, {.request = {.txn = txn}, .node = kA, .group = kGroup});
+    verdicts.set_event(verdicts.event() + 1);
+  };
+  const auto answer = [&](const Outcome& outcome) {
+    const service::Result result{.outcome = outcome,
+                                 .body = TxnResult{.results = {{.status = OpStatus::kNotFound}}}};
+    connections.OnResults(client, std::span(&result, 1), {});
+  };
+  const Outcome strong{OutcomeKind::kDone, Refusal::kNone, index, {}};
+  submit(get);
+  submit(refresh);
+  answer(strong);
+  answer(ByFallback(kA, 1));
+  EXPECT_EQ(found(), "");
+  submit(refresh);
+  answer(ByFallback(kA, 1));
+  EXPECT_EQ(found(), "CONN-4");
+}
+
 TEST_F(LateWriteChecks, AnAcknowledgedWriteIsDurable) {
   Append(kA, "a", 1);
   Acknowledge(kA, 1);
