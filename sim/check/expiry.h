@@ -28,7 +28,7 @@ class ExpiryCheck {
   // What a node's clocks show at the true time `now_ns`.
   struct Reading {
     std::int64_t now_ns = 0;
-    WallTime wall;
+    WallTime wall;  // plus the calendar offset that an operator has set
     WallTime date;
     bool verified = false;
   };

@@ -121,10 +121,10 @@ CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
       Match{[&](const CreateNamespace& create) { return Create(index, create); },
             [&](const DropNamespace& drop) { return Drop(index, drop); },
             [&](const ChangeMembers& change) { return Change(index, change); },
-            [&](const SetCalendar&) {
-              return CatalogueReply{version_ >= kClusterVersion2 ? CatalogueStatus::kCalendarSet
-                                                                 : CatalogueStatus::kMalformed,
-                                    GroupId(0)};
+            [&](const SetCalendar& calendar) -> CatalogueReply {
+              if (version_ < kClusterVersion2) return {CatalogueStatus::kMalformed, GroupId(0)};
+              offsets_[index] = Milliseconds(calendar.offset_ms);
+              return {CatalogueStatus::kCalendarSet, GroupId(0)};
             },
             [](const BeginRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); },
             [](const EndRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); }},

@@ -68,6 +68,8 @@ class CatalogueModel {
   // Who was to be a member after that entry, and where; empty: nobody had asked for others.
   using Members = std::map<NodeId, std::string>;
   const Members& MembersAt(Index at) const { return std::prev(members_.upper_bound(at))->second; }
+  // Cluster time minus calendar time, after that entry.
+  Duration CalendarOffsetAt(Index at) const { return std::prev(offsets_.upper_bound(at))->second; }
   // As far as anybody has applied; of a new cluster its members.
   bool IsWanted(NodeId node) const {
     const Members& wanted = MembersAt(applied());
@@ -100,6 +102,7 @@ class CatalogueModel {
   std::vector<Namespace> namespaces_;
   std::map<NodeId, Asker> askers_;
   std::map<Index, Members> members_{{Index(), {}}};
+  std::map<Index, Duration> offsets_{{Index(), {}}};
   NodeSet configured_;  // by the last configuration
   NodeSet staying_;     // those of them that it does not remove
   NodeSet ever_;        // were members, or were to be

@@ -364,7 +364,9 @@ void StepObserver::ReportDurable(const StoredStates& states) {
 
 ExpiryCheck::Reading StepObserver::ReadClock() const {
   const ClusterClock& clock = replica().clock();
-  return {shared_.now(), hardware_.now().wall, clock.DateAt(hardware_.now()), clock.verified()};
+  const Duration offset = shared_.catalogue.model().CalendarOffsetAt(AppliedOfCatalogue());
+  const WallTime wall{hardware_.now().wall.ns + offset.ns};
+  return {shared_.now(), wall, clock.DateAt(hardware_.now()), clock.verified()};
 }
 
 Index StepObserver::AppliedOfCatalogue() const {
