@@ -64,14 +64,16 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
         revision_ + (follow_from_.empty() ? 0 : 1) > Signed(stored.meta.revision) || is_far_behind)
       Reset(stored);
     if (bytes_ > max_bytes_) MergeNeighbours();
-    if (bytes_ > max_bytes_) Reset(stored);
+    // The bounds of one count can exceed the limit, and it would never finish if it had to start again.
+    if (!std::exchange(progress.has_begun, true) && bytes_ > max_bytes_) Reset(stored);
     PastCount* const earlier = FindPastCount(keys, revision, stored.limits);
     if (earlier != nullptr && progress.rows_skipped < revision_ - revision) {
       if (SkipTo(call, *earlier, keys.key)) return earlier->keys;
       progress.rows_skipped += static_cast<std::int64_t>(call.spent.rows);
     } else if (FollowTo(call, revision)) {
-      progress = {Sum(call, keys), ChangeKey(revision + 1, 0), ChangeKey(revision_ + 1, 0),
-                  progress.rows_skipped};
+      progress.sum = Sum(call, keys);
+      progress.undo_from = ChangeKey(revision + 1, 0);
+      progress.undo_to = ChangeKey(revision_ + 1, 0);
     }
   }
   const auto undo = [&](const ChangeRow& change) {

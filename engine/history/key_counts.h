@@ -4,7 +4,8 @@
 //   A count scans the unknown buckets in its range once, and cuts them into small ones. The history's change rows move the
 //   buckets to later revisions, and move a sum back to an earlier one. That is slow for an old revision, so the next page of
 //   such a list takes the count of the page before, less the keys between them.
-// Limits: each call does a bounded amount of work. Above `max_bytes`, neighbouring buckets are merged.
+// Limits: each call does a bounded amount of work. Above `max_bytes`, neighbouring buckets are merged. If that is not
+//   enough, the next count starts without any.
 // Errors: a status from the state store.
 #pragma once
 #include <cstddef>
@@ -29,6 +30,7 @@ class KeyCounts {
     std::string undo_from = {};
     std::string undo_to = {};
     std::int64_t rows_skipped = 0;  // from an earlier count of the past
+    bool has_begun = false;
   };
 
   explicit KeyCounts(std::size_t max_bytes) : max_bytes_(max_bytes) {}

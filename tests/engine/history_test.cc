@@ -206,6 +206,24 @@ TEST_F(History, CachedCountsEqualAScanAtAnyRevision) {
   }
 }
 
+TEST_F(History, ACountFinishesAlthoughOneKeyExceedsTheMemoryForCounts) {
+  Do(Configure{});
+  const std::string long_key(200, 'c');
+  std::int64_t revision = 0;
+  for (const std::string& key : {std::string("a"), std::string("b"), long_key, std::string("d")})
+    revision = Do(Write{key, "v"}).revision;
+  KeyCounts counts(300);
+  KeyCounts::Progress progress;
+  std::optional<std::int64_t> count;
+  for (int calls = 0; calls < 20 && !count; ++calls) {
+    count =
+        counts
+            .Count(bed_.machine.stored(), {"a", "z"}, revision, {.rows = 1, .bytes = 900}, progress)
+            .value();
+  }
+  EXPECT_EQ(count, 4);
+}
+
 TEST(PagedRead, RowsThatAreTakenEarlyCountTowardsTheLimit) {
   const auto page = [](std::initializer_list<const char*> keys, const char* next) {
     StepResult result{.number = std::ssize(keys)};
