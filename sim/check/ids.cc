@@ -382,8 +382,8 @@ constexpr CheckRow kCheckRows[] = {
      "a collection or a release names every entry that it depends on, refreshes included, and is "
      "applied only once they are merged"},
     {Check::kEventualRules, "STEP-6",
-     "an eventual replica's clock is past all its entries, its reads never go back, and a quorum "
-     "read rests on reports that were requested after it arrived"},
+     "an eventual replica's clock is past all its entries, its reads and refresh floors never go "
+     "back, and a quorum read rests on reports that were requested after it arrived"},
     {Check::kSealRules, "STEP-7",
      "from cluster version 7 on, a boot writes only to its own log, only superseded logs are "
      "sealed, only covered entries are compacted, and only a restore has all logs merged again"},

@@ -133,6 +133,19 @@ TEST(StepRules, ARoundEndsWithItsLink) {
   EXPECT_EQ(c.PretendToSend(reply), "STEP-6");
 }
 
+TEST(StepRules, ARefreshMustHaveSeenWhatAnEarlierReportHeld) {
+  Checked c(InMode(Mode::kEventual));
+  c.Step(c.EntryFromPeer());
+  const VersionVector have = c.node.replica().era(kGroup)->logs().have();
+  const auto report = [&](const std::optional<VersionVector>& floor) {
+    return c.PretendToSend(EraGossip{0, EraHave{.have = have, .refresh_floor = floor}});
+  };
+  EXPECT_EQ(report(VersionVector()), "");
+  EXPECT_EQ(report(std::nullopt), "");
+  EXPECT_EQ(report(have), "");
+  EXPECT_EQ(report(VersionVector()), "STEP-6");
+}
+
 TEST(StepRules, NoLogMayFork) {
   Checked c(InMode(Mode::kEventual));
   c.Step(c.EntryFromPeer());

@@ -5,6 +5,20 @@ namespace {
 
 constexpr StepRule<Check::kEventualRules> kEventualRule;
 
+// The node may have deleted a sealed log, or never have had it, but its rows show the entries.
+void CheckClockIsPastSeals(const GroupStep& step) {
+  if (step.keeps_era() && step.raft.applied() == step.before.applied) return;
+  const CreatedLogs* const logs = step.eras.PlainLogsOf(step.era_id());
+  if (logs == nullptr) return;
+  const VersionVector sealed = step.eras.SealedAt(step.era_id(), step.raft.applied());
+  for (const OriginAt& end : sealed.origins()) {
+    const auto log = logs->find(end.origin);
+    if (log == logs->end() || end.seq.value() > log->second.size()) continue;
+    kEventualRule(step, step.era->clock().last() >= log->second[end.seq.value() - 1].stamp,
+                  "has a clock that is behind the sealed entries of origin ", end.origin);
+  }
+}
+
 void CheckEventualWrites(const GroupStep& step) {
   const Era& era = *step.era;
   const Raft& raft = step.raft;
@@ -43,8 +57,11 @@ void EventualRules::OnStep(const GroupStep& step) {
   TrackMembers(step);
   TrackRounds(step);
   if (step.raft.state_fault() != StateFault::kNone) shown_ = {};
+  if (!step.keeps_era() || step.installs_state()) refresh_floor_ = {};
   if (step.era == nullptr) return;
+  CheckClockIsPastSeals(step);
   CheckEventualWrites(step);
+  CheckRefreshFloor(step);
   for (const auto& [open, reply] : step.traffic.replies) {
     const RequestKind kind = open->request.kind;
     Token token;
@@ -71,6 +88,17 @@ void EventualRules::TrackMembers(const GroupStep& step) {
     const NodeId from = step.traffic.from;
     if (members_.IsMember(from) && (!report.tips.empty() || epochs_.contains(from)))
       epochs_[from] = report.members;
+  });
+}
+
+// A collection relies on each report, and waits for as long as a floor lacks stable entries.
+void EventualRules::CheckRefreshFloor(const GroupStep& step) {
+  step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
+    VersionVector floor = step.Expand(report.refresh_floor.value_or(report.have));
+    if (report.refresh_floor)
+      kEventualRule(step, floor.Covers(refresh_floor_),
+                    "reports a refresh that has seen less than an earlier report promised");
+    refresh_floor_ = std::move(floor);
   });
 }
 

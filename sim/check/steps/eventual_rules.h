@@ -19,6 +19,7 @@ class EventualRules {
 
   void TrackMembers(const GroupStep& step);
   void TrackRounds(const GroupStep& step);
+  void CheckRefreshFloor(const GroupStep& step);
   void CheckQuorumWrite(const GroupStep& step) const;
   void CheckRead(const GroupStep& step, const OpenRequest& read, const Token& shown);
 
@@ -29,7 +30,8 @@ class EventualRules {
   std::map<NodeId, Round> asked_by_;  // over the current link
   // The least that a peer has reported in reply to each round.
   std::map<NodeId, std::map<Round, VersionVector>> replies_;
-  Token shown_;  // by the last read of this state or of those that it has replaced
+  VersionVector refresh_floor_;  // that all refreshes have seen, by the last report
+  Token shown_;                  // by the last read of this state or of those that it has replaced
 };
 
 }  // namespace quorate::sim
