@@ -66,6 +66,9 @@ struct StepSplitter {
   std::map<GroupId, ReplicaRules> replicas = {};
   std::map<RequestId, OpenRequest> requests = {};
   std::vector<std::pair<GroupId, ReplicaRules*>> in_step = {};
+  // The last request that has outlasted a Wakeup after its deadline, and how many.
+  RequestId overdue = {};
+  std::size_t overdue_wakeups = 0;
   // Before the step:
   bool had_cluster_time = false;
   std::optional<ClusterVersion> version = {};
@@ -156,6 +159,23 @@ void FinishSplitStep(StepSplitter& process, const Replica& replica, const Effect
   }
 }
 
+// After a Wakeup. One step fires the timers of a limited number of groups, and the steps for the others are due at once.
+void CheckDeadline(StepSplitter& process, const Replica& replica, MonoTime now) {
+  const OpenRequest& oldest = process.requests.begin()->second;
+  bool is_in_time = now < oldest.deadline;
+  if (!is_in_time) {
+    if (std::exchange(process.overdue, oldest.request.id) != oldest.request.id)
+      process.overdue_wakeups = 0;
+    const std::size_t groups = replica.groups().size();
+    const std::size_t per_step = replica.options().groups_at_once;
+    is_in_time = groups > per_step && process.overdue_wakeups++ * per_step < groups &&
+                 replica.NextWakeup() <= now;
+  }
+  process.RulesOf(oldest.request.group)
+      .reporter.Expect(Check::kRefusalRules, is_in_time, "keeps request ", oldest.request.id,
+                       " past its deadline");
+}
+
 }  // namespace
 
 struct StepChecks::State {
@@ -213,10 +233,7 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
   }
   FinishSplitStep(process, replica, effects);
   if (process.requests.empty() || !std::holds_alternative<Wakeup>(input)) return;
-  const OpenRequest& oldest = process.requests.begin()->second;
-  process.RulesOf(oldest.request.group)
-      .reporter.Expect(Check::kRefusalRules, now.mono < oldest.deadline, "keeps request ",
-                       oldest.request.id, " past its deadline");
+  CheckDeadline(process, replica, now.mono);
 }
 
 }  // namespace quorate::sim
