@@ -106,6 +106,10 @@ void Raft::RequestChunk(StepContext& context, Leader& leader, Progress& peer) {
     return;
   // An empty state cannot be opened, and each failure would start the next attempt at once.
   if (group_ != kSystemGroup && applied_.index == Index()) return;
+  // A peer may refuse every snapshot. It asks again at each heartbeat.
+  if (!leader.view && peer.needs_state && peer.chunk_at <= context.now.mono &&
+      context.now.mono - peer.chunk_at < context.options.resend)
+    return;
   if (!leader.view) OpenViewFor(context, leader);
   OpenView& view = *leader.view;
   if (view.opening != PortRequest()) return;
