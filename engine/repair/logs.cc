@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/late/late_logs.h"
+
 namespace quorate {
 
 std::vector<LogId> Logs::All() const {
@@ -59,8 +61,10 @@ PortRequest Logs::Read(const LogId& log, std::uint64_t first) const {
     const Index last = std::min(raft(log).log().last().index, Index(most));
     step().out.Emit(ReadLog{id, log.group, Index(first), last, options.max_append_bytes});
   } else {
-    REQUIRE(BoundsOf(log).value_or(LogBounds()).Contains(first));
-    const OriginSeq last = std::min(OriginLogOf(log).last().seq, OriginSeq(most));
+    const LateLog* const retained = context_.late.Find({log.group, log.era, log.origin});
+    REQUIRE(retained != nullptr || BoundsOf(log).value_or(LogBounds()).Contains(first));
+    const OriginLog& origin = retained != nullptr ? retained->log : OriginLogOf(log);
+    const OriginSeq last = std::min(origin.last().seq, OriginSeq(most));
     step().out.Emit(ReadOrigin{id, log.group, log.era, log.origin, OriginSeq(first), last,
                                options.max_append_bytes});
   }

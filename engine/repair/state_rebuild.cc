@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/base/match.h"
+#include "engine/late/late_logs.h"
 #include "engine/replica/digest_tally.h"
 #include "engine/rows/meta_rows.h"
 
@@ -38,6 +39,18 @@ bool AnyOriginLog(const Logs& logs, GroupId group, const Predicate& is_true) {
     }
   }
   return false;
+}
+
+// The logs of an era that has ended are retained until the state store has flushed its end.
+std::map<WriterId, const OriginLog*> LogsOfEra(const Logs& logs, GroupId group, std::uint32_t era) {
+  std::map<WriterId, const OriginLog*> found;
+  if (const EraSlot* const slot = logs.eras().Find({group, era})) {
+    for (const auto& [origin, log] : slot->era.logs().all()) found[origin] = &log;
+  }
+  for (const LateLogId& id : logs.context().late.IdsOf(group)) {
+    if (id.era == era) found[id.origin] = &logs.context().late.Find(id)->log;
+  }
+  return found;
 }
 
 bool RaftLogContinues(const Raft& raft, const StatePosition& state) {
@@ -505,8 +518,8 @@ bool StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const R
   round_->request.reset();
   const LogId log{group, reply.wanted.era, reply.wanted.origin};
   LogBatch batch = reply.batch;
-  if (round_->phase != Phase::kReplay ||
-      (logs.BoundsOf(log) && CutAtLogStart(batch, logs.StartOf(log))))
+  const OriginLog* const own = LogsOfEra(logs, group, log.era)[log.origin];
+  if (round_->phase != Phase::kReplay || (own != nullptr && CutAtLogStart(batch, own->dropped())))
     return OnRead(logs, {round_->awaited, log, std::move(batch)});
   if (const NodeId next = NextPeerAfter(raft(logs), from); next != NodeId()) {
     round_->request = Request{next, Payload(), reply.wanted};
@@ -533,14 +546,13 @@ void StateRebuild::ReplayNext(const Logs& logs) {
     return OnReplayEnded(logs, false);
   const StatePosition* const target =
       round.phase == Phase::kAdvance ? &round.targets.front().position : nullptr;
-  const EraSlot* const slot = logs.eras().Find({round.group, at.mode.era});
-  if (slot != nullptr && at.mode.mode == Mode::kEventual) {
-    for (const auto& [origin, log] : slot->era.logs().all()) {
+  if (at.mode.mode == Mode::kEventual) {
+    for (const auto& [origin, log] : LogsOfEra(logs, round.group, at.mode.era)) {
       const OriginSeq merged = at.merged.Of(origin);
       const bool has_enough = target != nullptr && target->mode.era == at.mode.era &&
                               merged >= target->merged.Of(origin);
-      if (has_enough || merged >= log.durable()) continue;
-      if (merged < log.dropped().seq) {
+      if (has_enough || merged >= log->durable()) continue;
+      if (merged < log->dropped().seq) {
         round.request = Request{first_peer, Payload(),
                                 LogPosition{at.mode.era, origin, merged.value() + 1, {}}};
         return SendRequest(logs);
@@ -595,8 +607,8 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
   OriginSeq upto;
   if (target != nullptr && target->mode.era == at.mode.era) {
     upto = target->merged.Of(origin);
-  } else if (logs.BoundsOf(read.log)) {
-    upto = logs.eras().Find({read.log.group, read.log.era})->era.logs().at(origin).durable();
+  } else if (const OriginLog* const log = LogsOfEra(logs, read.log.group, read.log.era)[origin]) {
+    upto = log->durable();
   }
   const OriginSeq merged = at.merged.Of(origin);
   if (batch.before.seq != merged || upto <= merged) {

@@ -200,6 +200,18 @@ TEST_F(Rebuild, AReplayFetchesTheOriginEntriesThatOnlyAPeerHasKept) {
   ExpectRepaired();
 }
 
+TEST_F(Rebuild, AReplayReadsTheRetainedLogsOfAnEraThatHasEnded) {
+  Start(Cluster::TestOptions(), Mode::kEventual);
+  OutcomeOf(
+      cluster_->Ask(kA, RequestKind::kSwitchMode, group_, Encode(SwitchMode{Mode::kStrong, 0})));
+  cluster_->Run(Milliseconds(200));
+  for (const NodeId node : kNodes) {
+    ASSERT_EQ(cluster_->raft(node, group_).mode().mode, Mode::kStrong);
+    Damage(node, "m");
+  }
+  ExpectRepaired();
+}
+
 TEST_F(Rebuild, AReplayPassesSeveralCollections) {
   Options options = Cluster::TestOptions();
   options.era.collect_every = Milliseconds(200);
