@@ -82,7 +82,8 @@ NodeId NextPeerAfter(const Raft& raft, NodeId node) {
 
 // Cuts a peer's batch where this node's log starts. false: it is empty, or of another branch.
 bool CutAtLogStart(LogBatch& batch, const OriginPlace& start) {
-  if (batch.origin_entries.empty() || batch.before.seq >= start.seq) return false;
+  if (batch.origin_entries.empty()) return false;
+  if (batch.before.seq >= start.seq) return true;
   const std::uint64_t missing = start.seq.value() - batch.before.seq.value();
   if (batch.origin_entries.size() < missing) return true;
   batch.origin_entries.resize(missing);
@@ -586,6 +587,14 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
     return true;
   }
   const StatePosition& at = *round_->at;
+  // The repair of the log may wait for this state, at an earlier entry that only states have.
+  if (!read.batch && !read.log.is_raft() && round_->phase == Phase::kReplay) {
+    const std::uint64_t next = at.merged.Of(read.log.origin).value() + 1;
+    round_->request =
+        Request{NextPeerAfter(raft(logs), NodeId()), Payload(), logs.PositionOf(read.log, next)};
+    SendRequest(logs);
+    return true;
+  }
   if (!read.batch || read.batch->size() == 0) {
     OnReplayEnded(logs, false);
     return true;

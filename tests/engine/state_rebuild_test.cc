@@ -212,6 +212,36 @@ TEST_F(Rebuild, AReplayReadsTheRetainedLogsOfAnEraThatHasEnded) {
   ExpectRepaired();
 }
 
+// Only node A can compute "m". The repair of its log does not get past the entries that the others have compacted.
+TEST_F(Rebuild, AReplayFetchesAnOriginEntryThatItsOwnLogCannotRead) {
+  Start(Compacting(), Mode::kEventual);
+  for (const NodeId node : {kB, kC, kA}) {
+    Options& options = cluster_->options();
+    options.snapshot_every = 1000;
+    options.era.cache_entries = 0;
+    options.era.drop_every = node == kA ? 1000 : 1;
+    cluster_->Restart(node);
+  }
+  cluster_->Run(Seconds(2));
+  for (int i = 0; i < 4; ++i) Write("m", "first", kB);
+  cluster_->Run(Seconds(2));
+  const WriterId origin = cluster_->host(kB)->replica().era(group_)->logs().own();
+  cluster_->Isolate(kA);
+  Write("m", "second", kB);
+  // Node A misses the entry that strips this key, so no other node can merge its rows.
+  const auto now_ms = static_cast<std::uint64_t>(cluster_->now().wall.ns / 1'000'000);
+  cluster_->Ask(kB, RequestKind::kWrite, group_, EncodeCommand(Put{"ttl", "v", now_ms + 100}));
+  cluster_->Run(Seconds(2));
+  const OriginSeq last = cluster_->host(kB)->replica().era(group_)->logs().have().Of(origin);
+  Damage(kA, "a");
+  for (const NodeId node : {kB, kC}) Damage(node, "m");
+  cluster_->Heal();
+  cluster_->Run(Milliseconds(500));
+  for (std::uint64_t seq = 1; seq <= last.value(); ++seq)
+    cluster_->log(kA).Damage(group_, seq, origin);
+  ExpectRepaired();
+}
+
 TEST_F(Rebuild, AReplayPassesSeveralCollections) {
   Options options = Cluster::TestOptions();
   options.era.collect_every = Milliseconds(200);
