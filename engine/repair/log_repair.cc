@@ -318,9 +318,13 @@ bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion
 
 void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole) {
   const Raft& raft = logs.raft(log);
+  // The damaged states may still hold the entry's effect (state_rebuild.h), and their rebuild may need this node's rows.
+  const auto is_in_state = [&](const auto& one) {
+    return one.second.in_state >= hole.position.number;
+  };
+  const bool is_in_damaged_state = std::ranges::any_of(hole.replies, is_in_state);
   hole.replies.clear();
-  // The damaged states may still hold the entry's effect (state_rebuild.h).
-  if (raft.state_fault() == StateFault::kLost) return;
+  if (raft.state_fault() == StateFault::kLost || is_in_damaged_state) return;
   // The leader decides what becomes of an entry that may not be committed.
   if (log.is_raft() && !raft.leads() && Index(hole.position.number) > raft.commit()) return;
   if (++hole.hopeless_rounds != kHopelessRounds) return;

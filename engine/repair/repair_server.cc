@@ -36,6 +36,9 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
   reply.in_state = bounds->in_state;
   reply.verdict =
       wanted.number <= bounds->in_state ? RepairVerdict::kInState : RepairVerdict::kDamaged;
+  // With kDamaged, this tells that a rebuild of the state may still bring the entry's effect back.
+  if (raft.state_fault() == StateFault::kLost)
+    reply.in_state = std::max(reply.in_state, wanted.number);
   return reply;
 }
 

@@ -242,6 +242,23 @@ TEST_F(Rebuild, AReplayFetchesAnOriginEntryThatItsOwnLogCannotRead) {
   ExpectRepaired();
 }
 
+TEST_F(Rebuild, ANodeDoesNotStopOverAnEntryThatDamagedStatesHaveApplied) {
+  Start(Compacting());
+  cluster_->options() = Cluster::TestOptions();
+  cluster_->Restart(kC);
+  cluster_->Run(Seconds(2));
+  const Index damaged = Next(cluster_->raft(kA).log().last().index);
+  for (int i = 0; i < 10; ++i) Write("m", "second");
+  cluster_->Run(Seconds(1));
+  cluster_->Crash(kC);
+  cluster_->log(kC).Damage(group_, damaged.value());
+  for (const NodeId node : {kA, kB}) Damage(node, "m");
+  cluster_->Boot(kC);
+  cluster_->Run(Seconds(15));
+  EXPECT_TRUE(cluster_->host(kC)->replica().log_repair().is_active());
+  EXPECT_FALSE(cluster_->host(kC)->stopped());
+}
+
 TEST_F(Rebuild, AReplayPassesSeveralCollections) {
   Options options = Cluster::TestOptions();
   options.era.collect_every = Milliseconds(200);
