@@ -318,6 +318,10 @@ bool Eras::IsAbsent(NodeId node, EraId era) const {
   return group != groups_.end() && Contains(group->second.latest_mode.absent, node);
 }
 
+const VersionVector* Eras::CutOf(EraId era) const {
+  return IsTracked(era) && groups_.at(era).ended ? &groups_.at(era).cut : nullptr;
+}
+
 std::vector<Eras::Owed> Eras::OutsideCut(EraId era) const {
   std::vector<Owed> entries;
   if (!IsTracked(era) || !groups_.at(era).ended) return entries;

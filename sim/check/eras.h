@@ -175,6 +175,8 @@ class Eras {
   };
   // The acknowledged entries that the era has ended without, and the absentees and restored nodes that hold them.
   std::vector<Owed> OutsideCut(EraId era) const;
+  // nullptr: it is no eventual era that has ended.
+  const VersionVector* CutOf(EraId era) const;
   bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
   // Whether the era's latest switch leaves the node out.
   bool IsAbsent(NodeId node, EraId era) const;

@@ -43,6 +43,24 @@ bool CanBeMerged(std::vector<DiskCopy> copies, const std::vector<DiskCopy>& stor
   return eras.size() == 1 && !FindLoss(copies, context);
 }
 
+// Whether the state can be brought to the end of an era: it has nothing beyond the cut, and the logs have all that it lacks.
+// A vector omits the sealed logs, so those count as present.
+bool CanReachCut(const DiskCopy::State& state, std::uint32_t era, const VersionVector& cut,
+                 const std::vector<DiskCopy>& copies) {
+  const VersionVector merged = state.era == era ? state.merged : VersionVector();
+  if (cut.seal() == Index() && !cut.Covers(merged)) return false;
+  for (const OriginAt& last : cut.origins()) {
+    for (std::uint64_t seq = merged.Of(last.origin).value() + 1; seq <= last.seq.value(); ++seq) {
+      const auto holds = [&](const DiskCopy& copy) {
+        const auto log = copy.logs.find({era, last.origin});
+        return log != copy.logs.end() && log->second.start < seq && seq <= log->second.last;
+      };
+      if (std::ranges::none_of(copies, holds)) return false;
+    }
+  }
+  return true;
+}
+
 // A crash may take the state back this far.
 void RollBackToLogStart(DiskCopy& copy) {
   copy.state->applied = Index(copy.logs.at({}).start);
@@ -181,7 +199,16 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
   }
   if (FindLoss(whole, context)) return true;
   std::vector<DiskCopy> repaired = all;
+  std::uint32_t last_era = 0;
+  for (const DiskCopy& copy : all)
+    last_era = std::max(last_era, copy.state ? copy.state->era : last_era);
   for (DiskCopy& copy : repaired) {
+    // The state of an absentee only supplies rows.
+    for (std::uint32_t era = 0; copy.state && era < last_era; ++era) {
+      const VersionVector* const cut = invariants_.eras().CutOf({group, era});
+      if (cut != nullptr && era >= copy.state->era && !CanReachCut(*copy.state, era, *cut, all))
+        copy.state.reset();
+    }
     if (copy.state && version >= kClusterVersion5) {
       const bool is_replayed = std::ranges::any_of(all, [&](const DiskCopy& other) {
         return IsSureVoter(context, other.node) &&
