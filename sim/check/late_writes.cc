@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "engine/late/entry.h"
 #include "sim/check/eras_show.h"
 #include "sim/history/reference_model.h"
 
@@ -60,7 +61,29 @@ void LateWriteCheck::OnRestored(NodeId node, GroupId group,
   restored_groups_.insert(group);
   for (const RecoveredOrigin& log : logs) deleted_.erase({{group, log.era}, log.origin});
   fallback_.OnRestored(node, group, logs);
-  if (model != nullptr) OnCommitted(group, *model);
+  if (model == nullptr) return;
+  OnCommitted(group, *model);
+  for (auto& [index, settlement] : groups_.at(group).settlements) {
+    if (settlement.node != node || settlement.covers) continue;
+    settlement.covers.emplace();
+    for (const Eras::Owed& owed : AcknowledgedIn({group, settlement.era})) {
+      if (Contains(owed.holders, node))
+        settlement.covers->emplace(settlement.era, owed.dot.origin, owed.entry.stamp);
+    }
+  }
+}
+
+void LateWriteCheck::NoteSettlements(const AppendEntries& append) {
+  const auto group = groups_.find(append.group);
+  Index index = Before(append.first);
+  for (const Entry& entry : append.entries) {
+    index = Next(index);
+    if (entry.kind != EntryKind::kLate || group == groups_.end()) continue;
+    const std::optional<LateEntry> late = DecodeLateEntry(entry.payload.bytes());
+    const auto* const settle = late ? std::get_if<SettleDebt>(&*late) : nullptr;
+    if (settle != nullptr && group->second.settlements[index].term < entry.term)
+      group->second.settlements[index] = {entry.term, settle->node, settle->era};
+  }
 }
 
 void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
@@ -69,8 +92,11 @@ void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
   const EraId era{id, event.era};
   if (event.kind == kAllowed) eras_.OnFallbackAllowed(era);
   if (group.is_dropped) return;
-  if (event.kind == kSettled)
-    CheckReleased(event.node, era, std::nullopt, event.index, "is freed of its debt");
+  if (event.kind == kSettled) {
+    const Settlement& settlement = group.settlements[event.index];
+    CheckReleased(event.node, era, std::nullopt, event.index, "is freed of its debt",
+                  settlement.node == event.node ? settlement.covers : std::nullopt);
+  }
   if (event.kind == kSkipped) CheckGap(id, event);
   if (event.kind != kDecided) return;
   const auto expect = [&](bool holds, const char* what) {
@@ -137,12 +163,14 @@ std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entr
 }
 
 void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
-                                   const char* how) {
+                                   const char* how,
+                                   const std::optional<std::set<EntryName>>& only) {
   const Group* const group = Find(era.group);
   if (group == nullptr || IsGone(node)) return;
   if (restored_.contains(node) && !group->model->late().Remembers(era.era)) return;
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
+    if (only && !only->contains({era.era, owed.dot.origin, owed.entry.stamp})) continue;
     // The node may have lost its state since it trimmed the entry.
     const auto trimmed = trimmed_.find({node, era, owed.dot.origin});
     if (last && last->seq == kWholeLog && trimmed != trimmed_.end() &&
@@ -165,6 +193,8 @@ void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& reco
                               absl::FunctionRef<Index(GroupId)> flushed) {
   if (const auto* const append = std::get_if<AppendOrigin>(&record)) {
     if (eras_.HasFallback({append->group, append->era})) fallback_.OnAppend(node, seq, *append);
+  } else if (const auto* const entries = std::get_if<AppendEntries>(&record)) {
+    NoteSettlements(*entries);
   } else if (const auto* const trim = std::get_if<DropOriginPrefix>(&record)) {
     if (trim->skips) return;
     CheckReleased(node, {trim->group, trim->era}, OriginAt{trim->origin, trim->upto.seq},

@@ -64,10 +64,19 @@ class LateWriteCheck {
 
  private:
   using EntryName = std::tuple<std::uint32_t, WriterId, Stamp>;
+  // An entry of a Raft log that ends a node's debt.
+  struct Settlement {
+    Term term;
+    NodeId node;
+    std::uint32_t era = 0;
+    // Set by the node's next restore: the writes that it held then. Those that it gets later are owed without a debt.
+    std::optional<std::set<EntryName>> covers = {};
+  };
   struct Group {
     const ReferenceModel* model = nullptr;
     std::size_t events = 0;              // that were checked
     std::map<EntryName, Index> decided;  // 0: no state has to hold the verdict
+    std::map<Index, Settlement> settlements;
     bool is_dropped = false;
   };
 
@@ -81,12 +90,13 @@ class LateWriteCheck {
                       const Token& seen);
   VersionVector StillOwed(EraId era, const VersionVector& seen) const;
   bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.IsLost(node); }
+  void NoteSettlements(const AppendEntries& append);
   void CheckEvent(GroupId id, const LateModel::Event& event);
   void CheckGap(GroupId id, const LateModel::Event& event);
   bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
   // The node is about to forget the era's entries up to `last`, or all. Their verdicts must be at `upto` or earlier.
   void CheckReleased(NodeId node, EraId era, std::optional<OriginAt> last, Index upto,
-                     const char* how);
+                     const char* how, const std::optional<std::set<EntryName>>& only = {});
 
   Verdicts& verdicts_;
   Eras& eras_;
