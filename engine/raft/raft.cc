@@ -16,6 +16,20 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
   return std::max(group.applied, group.start.entry);
 }
 
+// No other voter remembers the terms of a sole voter. After a restore it would lead one of them again, and its learners would
+// take two different entries for the same. So after a boot it skips a random number of terms. The key is the time, because a
+// restore also repeats boot numbers.
+Term FirstTermToLead(const StepContext& context, const Raft& raft) {
+  constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
+  const Configuration& members = raft.configuration();
+  if (members.HasVoterBesides(raft.self()) || members.Members().size() == 1)
+    return Next(raft.term());
+  const std::uint64_t bits =
+      Prf(context.options.seed, NameKey("election.term"), raft.group().value(),
+          static_cast<std::uint64_t>(context.now.wall.ns));
+  return Term(Next(raft.term()).value() + Below(bits, kMaxSkippedTerms));
+}
+
 void FlagAsRecovering(Message& message) {
   if (auto* vote = std::get_if<VoteReply>(&message)) vote->is_recovering = true;
   if (auto* append = std::get_if<AppendReply>(&message)) append->is_recovering = true;
@@ -324,9 +338,10 @@ void Raft::BecomePreCandidate(StepContext& context) {
 void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
+  const Term term = last_leader_ == NodeId() ? FirstTermToLead(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());
-  hard_ = {.term = Next(hard_.term), .vote = self_, .is_recovering = hard_.is_recovering};
+  hard_ = {.term = term, .vote = self_, .is_recovering = hard_.is_recovering};
   SaveHardState(context);
   last_campaign_ = Next(last_campaign_);
   role_ = Candidacy{.kind = kind,

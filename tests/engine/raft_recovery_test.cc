@@ -145,6 +145,30 @@ TEST_F(OldDiskRecovery, ALateNoticeRaisesTheAlarmAndBlocksNothing) {
   EXPECT_FALSE(CasesOf(kC, "writes_may_be_missing").empty());
 }
 
+// Nothing tells it that its disk is old.
+TEST_F(OldDiskRecovery, ARestoredSoleVoterLeadsANewTermSoItsLearnersNoticeTheLoss) {
+  cluster_.Feed(kA,
+                ChangeConfiguration{kDefaultNamespace,
+                                    {{ChangeKind::kAddLearner, kB}, {ChangeKind::kAddLearner, kC}},
+                                    Transition::kAuto,
+                                    cluster_.raft(kA).configuration().epoch});
+  ASSERT_TRUE(Put(kA));
+  ASSERT_FALSE(cluster_.raft(kA).configuration().HasVoterBesides(kA));
+  const Cluster::Disk copy = cluster_.CopyDisk(kA);
+  cluster_.AllowSplitLogs();
+  for (int restores = 0; restores < 4; ++restores) {
+    cluster_.RestoreDisk(kA, copy);
+    cluster_.Boot(kA);
+    cluster_.Run(Seconds(3));
+    ASSERT_TRUE(Put(kA));
+    for (const NodeId learner : {kB, kC}) {
+      EXPECT_EQ(cluster_.host(learner)->machine(kDefaultNamespace)->digest(),
+                cluster_.host(kA)->machine(kDefaultNamespace)->digest());
+    }
+  }
+  EXPECT_FALSE(CasesOf(kB, "writes_may_be_missing").empty());
+}
+
 TEST_F(OldDiskRecovery, ARecoveringNodeNeverSaysThatItLacksAnEntry) {
   const Cluster::Disk copy = cluster_.CopyDisk(kC);
   ASSERT_TRUE(Put(kA));
