@@ -254,7 +254,8 @@ void Raft::DiscardState(StepContext& context, StateFault fault) {
 
 // After a loss, the origin logs of the eras that ended before `acted_` may be gone: the log cannot be replayed across them.
 bool Raft::IsTooOldForMe(EntryId state, const ModeState& mode) const {
-  if (has_lost_branch_) return mode != mode_;  // a mode switch cannot be undone
+  if (mode.era < mode_.era) return true;  // a mode switch cannot be undone
+  if (has_lost_branch_) return false;
   if (state_fault_ == StateFault::kLost && state.index < acted_) return true;
   return needs_state_ && state.index < applied_.index;
 }
@@ -299,6 +300,9 @@ void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChun
     AdvanceCommit(context, chunk.name.entry.index);
     if (!needs_state_) return ReplyHolds(context, from, chunk.name);
   }
+  // This era exists only in a log that the cluster has lost, so no other member would see its writes.
+  if (has_lost_branch_ && chunk.mode.era < mode_.era && state_fault_ == StateFault::kNone)
+    DiscardState(context, StateFault::kDiverged);
   if (IsTooOldForMe(chunk.name.entry, chunk.mode))
     return Answer(context, from, chunk.name, SnapshotVerdict::kTooOld);
   if (!chunk.configuration.IsValid() || chunk.name.entry.term > hard_.term ||

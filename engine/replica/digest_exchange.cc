@@ -7,21 +7,32 @@ NodeId OwnWitness(const Raft& raft) {
   return raft.rows_of() == NodeId() ? raft.self() : raft.rows_of();
 }
 
+bool IsStrong(const Raft& raft) { return raft.mode().mode == Mode::kStrong; }
+
+// The index does not determine an eventual replica's rows, but it does its era. Such a replica only replies, and only a
+// Raft log that has split after a restore lets a strong replica ask about one of its indexes.
+Digest DigestOfEra(const Raft& raft) { return Digest{raft.mode().era}; }
+
 }  // namespace
 
 void DigestExchange::OnStateOpened(const Options& options, const Raft& raft, Digest digest) {
   Forget(raft.group());
-  if (raft.group() == kSystemGroup || raft.mode().mode != Mode::kStrong) return;
-  if (raft.state_fault() == StateFault::kLost) return;
-  groups_.emplace(raft.group(),
-                  Group{DigestTally(raft.self(), options.max_digest_samples), digest});
-  unsettled_.insert(raft.group());
+  if (raft.group() == kSystemGroup || raft.state_fault() == StateFault::kLost) return;
+  groups_.emplace(raft.group(), Group{DigestTally(raft.self(), options.max_digest_samples),
+                                      IsStrong(raft) ? digest : DigestOfEra(raft)});
+  if (IsStrong(raft)) unsettled_.insert(raft.group());
 }
 
 void DigestExchange::OnApplied(StepContext& context, Raft& raft, Digest digest) {
   const auto known = groups_.find(raft.group());
-  if (known == groups_.end() || raft.mode().mode != Mode::kStrong)
+  if (known == groups_.end() || (!IsStrong(raft) && known->second.digest != DigestOfEra(raft)))
     return OnStateOpened(context.options, raft, digest);
+  if (!IsStrong(raft)) {
+    Group* const group = Find(raft);
+    if (group == nullptr) return;
+    SampleApplied(raft, *group);
+    return Judge(context, raft, *group, raft.applied());
+  }
   known->second.digest = digest;
   unsettled_.insert(raft.group());
   if (raft.applied().value() % context.options.digest_checkpoint_every != 0) return;
@@ -112,7 +123,7 @@ void DigestExchange::Judge(StepContext& context, Raft& raft, Group& group, Index
       SOMETIMES(!group.tally.Disagreeing(raft.configuration()).empty(), "digest.no_majority");
       return;
     case DigestTally::Verdict::kConfirmed:
-      if (raft.rows_of() == NodeId()) return;
+      if (raft.rows_of() == NodeId() || !IsStrong(raft)) return;
       SOMETIMES(true, "digest.snapshot_confirmed");
       raft.ConfirmRows(context);
       context.out.events.touched.push_back(raft.group());

@@ -52,7 +52,7 @@ class DigestExchange {
   bool AskMembers(StepContext& context, Raft& raft);
 
   bool enabled_ = false;
-  std::map<GroupId, Group> groups_;  // those in a strong era
+  std::map<GroupId, Group> groups_;  // those with a state
   std::set<GroupId> unsettled_;      // not every member is known to agree at the applied index
   MonoTime report_at_ = kNever;
 };

@@ -38,6 +38,16 @@ const Raft* Revival::LeaderOf(GroupId group) const {
   return leader;
 }
 
+bool Revival::IsInLaterEra(NodeId node, const Raft& leader) const {
+  const auto state_of = [&](NodeId one) {
+    return At(one).serving() ? At(one).host()->machine(leader.group()) : nullptr;
+  };
+  const StateMachine* const own = state_of(node);
+  const StateMachine* const leaders = state_of(leader.self());
+  return own != nullptr && leaders != nullptr && leaders->applied() == leader.log().last() &&
+         own->mode().era > leaders->mode().era;
+}
+
 std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const {
   const GroupId group = leader.group();
   const StateMachine* const leaders_state = At(leader.self()).host()->machine(group);
@@ -51,10 +61,10 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
       return absl::StrCat("group ", group.value(), ": ", NodeName(node), what);
     };
     if (raft == nullptr) return describe(" does not run it");
-    // A sole voter can lead a term twice. Only later writes then reveal that the logs differ.
-    if (leader.configuration().incoming.size() == 1 && raft->log().last().term == leader.term() &&
-        raft->commit() > leader.log().last().index)
-      continue;
+    if (IsInLaterEra(node, leader)) {
+      if (raft->state_fault() == StateFault::kDiverged) continue;
+      return describe(" serves an era that its leader's log lacks");
+    }
     if (raft->is_recovering()) return describe(" is still recovering");
     if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
     if (group == kSystemGroup) continue;
@@ -75,6 +85,12 @@ std::optional<std::string> Revival::Poll() {
       std::optional<std::string> awaited = probe.Poll();
       if (!missing) missing = std::move(awaited);
     }
+    for (Probe& probe : refused_probes_) {
+      const Raft* const leader = LeaderOf(probe.group());
+      if (!probe.Poll() && leader != nullptr && IsInLaterEra(probe.node(), *leader))
+        return absl::StrCat(NodeName(probe.node()),
+                            " has served an era that its leader's log lacks");
+    }
     return missing;
   }
   const Raft* const system = LeaderOf(kSystemGroup);
@@ -90,10 +106,18 @@ std::optional<std::string> Revival::Poll() {
   has_converged_ = true;
   for (const Raft* const leader : leaders) {
     if (leader->group() == kSystemGroup) continue;
-    for (const NodeId voter : leader->configuration().incoming)
-      probes_.emplace_back(At(voter), leader->group(),
-                           std::deque{Probe::Kind::kWrite, Probe::Kind::kRead},
-                           static_cast<std::uint32_t>(probes_.size()));
+    for (const NodeId voter : leader->configuration().incoming) {
+      const auto add = [&](std::list<Probe>& probes, std::deque<Probe::Kind> kinds) {
+        probes.emplace_back(At(voter), leader->group(), std::move(kinds),
+                            static_cast<std::uint32_t>(probes_.size() + refused_probes_.size()));
+      };
+      if (IsInLaterEra(voter, *leader)) {
+        add(refused_probes_, {Probe::Kind::kWrite});
+        add(refused_probes_, {Probe::Kind::kStaleRead});
+      } else {
+        add(probes_, {Probe::Kind::kWrite, Probe::Kind::kRead});
+      }
+    }
   }
   return "no request has been served";
 }

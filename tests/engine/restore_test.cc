@@ -303,6 +303,73 @@ TEST(Restore, TheOnlyHolderOfTheForgottenWritesLagsBehindTheCompactedRaftLog) {
   cluster.ExpectHealed();
 }
 
+// Nodes B and C apply `request`. Then node C forgets it, and nodes A and C continue the Raft log without node B.
+void LoseSwitch(RestoredCluster& cluster, GroupId group, const SwitchMode& request) {
+  Cluster& nodes = cluster.nodes;
+  nodes.Feed(nodes.LeaderOf(group), TransferLeadership{group, kA});
+  nodes.Run(Seconds(1));
+  const Cluster::Disk copy = nodes.CopyDisk(kC);
+  nodes.Isolate(kA);
+  nodes.Run(Seconds(2));
+  nodes.Ask(kB, RequestKind::kSwitchMode, group, Encode(request));
+  nodes.Run(Seconds(3));
+  nodes.AllowSplitLogs();
+  nodes.RestoreDisk(kC, copy);
+  nodes.Heal();
+  nodes.Isolate(kB);
+  nodes.Boot(kC);
+  nodes.Run(Seconds(2));
+  ASSERT_NE(nodes.raft(kB, group).mode(), nodes.raft(kA, group).mode());
+}
+
+// Nodes A and C take turns to lead, until their log has reached that term.
+void ReachTerm(Cluster& nodes, GroupId group, Term term) {
+  while (nodes.raft(kA, group).log().last().term < term) {
+    const bool leads = nodes.raft(kA, group).leads();
+    nodes.Feed(leads ? kA : kC, TransferLeadership{group, leads ? kC : kA});
+    nodes.Run(Milliseconds(300));
+  }
+}
+
+TEST(Restore, ALostAttemptToSwitchDoesNotKeepAFollowerFromTheLeadersSnapshot) {
+  RestoredCluster cluster;
+  cluster.WriteMany(kB, "common", 3);
+  LoseSwitch(cluster, kEventual, {Mode::kStrong, 0});
+  ASSERT_EQ(cluster.nodes.raft(kB, kEventual).mode().era,
+            cluster.nodes.raft(kA, kEventual).mode().era);
+  cluster.Write(kB, "apart");
+  ReachTerm(cluster.nodes, kEventual, Next(cluster.nodes.raft(kB, kEventual).term()));
+  cluster.nodes.Heal();
+  cluster.ExpectHealed();
+  EXPECT_EQ(cluster.nodes.raft(kB, kEventual).mode(), cluster.nodes.raft(kA, kEventual).mode());
+  EXPECT_FALSE(cluster.nodes.raft(kB, kEventual).needs_state());
+}
+
+// If both logs continue in the same term, Raft takes them for equal, and only the digests differ.
+TEST(Restore, AMemberInAnEraThatTheClusterHasLostRefusesRequestsAndKeepsItsWrites) {
+  for (const bool has_same_term : {false, true}) {
+    SCOPED_TRACE(has_same_term);
+    RestoredCluster cluster;
+    Cluster& nodes = cluster.nodes;
+    const auto put = [&](NodeId node) {
+      return cluster.OutcomeOf(nodes.AskPut(node, "k", "v")).kind;
+    };
+    LoseSwitch(cluster, kDefaultNamespace, {Mode::kEventual, 0});
+    ASSERT_EQ(put(kB), OutcomeKind::kDone);
+    const Digest rows = nodes.host(kB)->machine(kDefaultNamespace)->row_digest();
+    const Term lost = nodes.raft(kB).term();
+    ReachTerm(nodes, kDefaultNamespace, has_same_term ? lost : Next(lost));
+    ASSERT_EQ(nodes.raft(kA).term() == lost, has_same_term);
+    for (int i = 0; i < 10; ++i) ASSERT_EQ(put(kA), OutcomeKind::kDone);
+    nodes.Heal();
+    nodes.Run(Seconds(3));
+    EXPECT_EQ(HealthOf(cluster.ReplicaOf(kB), nodes.raft(kB)), ReplicaHealth::kDiverged);
+    EXPECT_NE(put(kB), OutcomeKind::kDone);
+    EXPECT_EQ(nodes.host(kB)->machine(kDefaultNamespace)->row_digest(), rows);
+    EXPECT_EQ(put(kC), OutcomeKind::kDone);
+  }
+}
+
 // Node A has not heard node C since the copy, so the two continue the Raft log without node B, whose last term is later.
 TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
   for (const int written : {1, 20}) {
