@@ -215,30 +215,29 @@ TEST_F(Rebuild, AReplayReadsTheRetainedLogsOfAnEraThatHasEnded) {
 // Only node A can compute "m". The repair of its log does not get past the entries that the others have compacted.
 TEST_F(Rebuild, AReplayFetchesAnOriginEntryThatItsOwnLogCannotRead) {
   Start(Compacting(), Mode::kEventual);
-  for (const NodeId node : {kB, kC, kA}) {
+  for (const NodeId node : {kA, kB, kC}) {
     Options& options = cluster_->options();
-    options.snapshot_every = 1000;
-    options.era.cache_entries = 0;
+    options.snapshot_every = node == kA ? 1 : 1000;
     options.era.drop_every = node == kA ? 1000 : 1;
     cluster_->Restart(node);
   }
   cluster_->Run(Seconds(2));
+  cluster_->Feed(cluster_->LeaderOf(group_), TransferLeadership{group_, kB});
   for (int i = 0; i < 4; ++i) Write("m", "first", kB);
   cluster_->Run(Seconds(2));
-  const WriterId origin = cluster_->host(kB)->replica().era(group_)->logs().own();
-  cluster_->Isolate(kA);
+  // The crash takes the merge of this write back.
   Write("m", "second", kB);
+  cluster_->Crash(kA);
+  const LogSet& logs = cluster_->host(kB)->replica().era(group_)->logs();
+  for (std::uint64_t seq = 1; seq <= logs.have().Of(logs.own()).value(); ++seq)
+    cluster_->log(kA).Damage(group_, seq, logs.own());
   // Node A misses the entry that strips this key, so no other node can merge its rows.
   const auto now_ms = static_cast<std::uint64_t>(cluster_->now().wall.ns / 1'000'000);
   cluster_->Ask(kB, RequestKind::kWrite, group_, EncodeCommand(Put{"ttl", "v", now_ms + 100}));
   cluster_->Run(Seconds(2));
-  const OriginSeq last = cluster_->host(kB)->replica().era(group_)->logs().have().Of(origin);
-  Damage(kA, "a");
   for (const NodeId node : {kB, kC}) Damage(node, "m");
-  cluster_->Heal();
-  cluster_->Run(Milliseconds(500));
-  for (std::uint64_t seq = 1; seq <= last.value(); ++seq)
-    cluster_->log(kA).Damage(group_, seq, origin);
+  cluster_->Boot(kA);
+  Damage(kA, "a");
   ExpectRepaired();
 }
 
