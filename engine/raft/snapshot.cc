@@ -469,7 +469,7 @@ void Raft::InstallState(StepContext& context) {
   if (!std::holds_alternative<Follower>(role_))
     role_ = Follower{};  // it campaigned with the old log
   incoming.phase = InstallPhase::kSwitching;
-  if (log_.Holds(entry)) {  // needs_state_
+  if (log_.Holds(entry) && !has_lost_branch_) {  // needs_state_
     incoming.write = context.out.Record(DropPrefix{group_, start});
     log_.DropPrefix(start);
   } else {

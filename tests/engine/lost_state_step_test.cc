@@ -23,8 +23,8 @@ Recovered BehindTheLog() {
 
 Effects Beat(Fixture& f) { return f.HeartbeatFrom(2, {kGroup, Term(1), {}, At(12, 1)}); }
 
-Effects SendSnapshot(Fixture& f, EntryId entry) {
-  return f.From(2, SnapshotChunk{.term = Term(1),
+Effects SendSnapshot(Fixture& f, EntryId entry, Term term = Term(1)) {
+  return f.From(2, SnapshotChunk{.term = term,
                                  .name = {entry, Generation(1), BootNumber(1)},
                                  .number = 0,
                                  .last = true,
@@ -66,6 +66,26 @@ TEST_F(LostState, RefusesASnapshotOlderThanWhatItActedOn) {
   const Effects effects = SendSnapshot(f_, At(11, 1));
   EXPECT_TRUE(Fixture::All<InstallChunk>(effects).empty());
   EXPECT_EQ(Fixture::Sent<SnapshotReply>(effects).at(0).verdict, SnapshotVerdict::kTooOld);
+}
+
+// Entries 11 and 12 are committed here, and the leader has another entry 11.
+TEST(LostBranch, ASnapshotOfACommonEntryDropsTheEntriesAfterIt) {
+  Recovered recovered = BehindTheLog();
+  recovered.groups.front().applied = At(12, 1);
+  Payload& stored = recovered.groups.back().start.catalogue;
+  Catalogue catalogue = Catalogue::Decode(stored.bytes()).value();
+  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion7));
+  stored = Payload(catalogue.Encode());
+  Fixture f(recovered, Fixture::DefaultOptions());
+  f.From(2, f.Append(Term(2), At(10, 1), {Term(2)}, Index(10)));
+  ASSERT_TRUE(f.Group().needs_state());
+  const InstallChunk install =
+      Fixture::All<InstallChunk>(SendSnapshot(f, At(10, 1), Term(2))).at(0);
+  const FlushMap flush =
+      Fixture::All<FlushMap>(f.Step(ChunkInstalled{install.id, kGroup, 0, true})).at(0);
+  f.Step(MapFlushed{flush.id, {}, true});
+  EXPECT_EQ(f.Group().log().last(), At(10, 1));
+  EXPECT_EQ(f.Group().commit(), Index(10));
 }
 
 TEST_F(LostState, RefusesClientsUntilTheSnapshotIsInUse) {
