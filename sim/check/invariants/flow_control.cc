@@ -45,8 +45,11 @@ void CheckPeerProgress(const GhostReplica& leader, const GroupView& view) {
     const Index was = same_leadership ? MatchIn(leader.last_view, peer.node) : Index();
     const GhostReplica& follower = leader.Peer(peer.node);
     Term forgotten_term;
-    for (const ForgottenLog& log : follower.forgotten)
-      forgotten_term = std::max(forgotten_term, log.image.hard.term);
+    for (const ForgottenLog& log : follower.forgotten) {
+      // A disk that has dropped the namespace no longer shows which term it had reached.
+      const bool had_dropped = leader.ghost.dropped && !log.image.exists;
+      forgotten_term = std::max(forgotten_term, had_dropped ? view.term : log.image.hard.term);
+    }
     expect(Check::kProgress, peer.match >= was || forgotten_term >= view.term, "matched ", was,
            " before");
     if (peer.match == was) continue;
