@@ -95,8 +95,8 @@ void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
       Group& group = Touched(item.group);
       // A node with an old disk lacks entries that its leader believes it to hold.
       group.commit = std::max(group.commit, item.commit.index);
-      // Index 0: the leader does not know this log, or has compacted what follows it.
-      if (item.term >= group.term && item.commit.index != Index())
+      // A leader commits an entry of its own term first. With an earlier one, or none, this log lacks some, or may.
+      if (item.term >= group.term && item.commit.term == item.term)
         group.evidence = std::min(group.evidence + 1, kEnoughEvidence);
     }
   } else if (const auto* const gossip = std::get_if<EraGossip>(&message.message)) {
