@@ -79,7 +79,7 @@ class FlushTrigger {
   static constexpr Duration kMaxDelay = Seconds(8);
   // Each takes about a second to replay.
   static constexpr std::uint64_t kMaxReplayRows = 500'000;
-  static constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{64} << 20;
+  static constexpr std::uint64_t kMaxReplayBytes = std::uint64_t{192} << 20;
   static constexpr std::uint64_t kMinDeletes = 4096;
   static constexpr std::uint64_t kMinFreedBytes = std::uint64_t{4} << 20;
   static constexpr std::uint64_t kMaxPins = 32;

@@ -65,8 +65,9 @@ TEST(Replay, IsBoundedInRowsAndInBytesEvenIfTheBufferStaysEmpty) {
   const auto times = [](const AppliedWork& work, std::uint64_t factor) {
     return AppliedWork{work.rows * factor, work.row_bytes * factor, work.entry_bytes * factor};
   };
-  for (const AppliedWork& work : {AppliedWork{.rows = 300'000}, AppliedWork{.row_bytes = 40 * kMiB},
-                                  AppliedWork{.entry_bytes = 40 * kMiB}}) {
+  for (const AppliedWork& work :
+       {AppliedWork{.rows = 300'000}, AppliedWork{.row_bytes = 120 * kMiB},
+        AppliedWork{.entry_bytes = 120 * kMiB}}) {
     FlushTrigger trigger;
     EXPECT_FALSE(trigger.IsReplayLong(work, 0));
     EXPECT_TRUE(trigger.IsReplayLong(times(work, 2), 0));
