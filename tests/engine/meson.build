@@ -6,6 +6,7 @@ engine_tests = [
   'budget_test',
   'bytes_test',
   'catalogue_test',
+  'catch_up_step_test',
   'cluster_clock_test',
   'cluster_version_test',
   'configuration_test',
