@@ -520,6 +520,7 @@ void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
   modes_.OnGroupDropped(context, group);
   late_.Forget(group);
   drain_.Forget(group);
+  fallback_.Forget(group);
   switches_.Forget(group);
   digests_.Forget(group);
   membership_.Forget(group);

@@ -36,6 +36,7 @@ class Fallback {
   bool OnOriginRead(ReplicaContext& context, const OriginRead& read);
   // At the end of each step.
   void Finish(ReplicaContext& context);
+  void Forget(GroupId group) { groups_.erase(group); }
   MonoTime NextWakeup() const { return groups_.empty() ? kNever : sweep_at_; }
 
   // Whether any of these keys may have an undecided fallback write of this node.

@@ -1,6 +1,7 @@
 // Fallback through the service of node 3, in a cluster that the test steps.
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -99,7 +100,7 @@ class FallbackService : public ::testing::Test {
     cluster_.Run(Seconds(1));
   }
   // The node follows its leader again, but its late writes do not arrive.
-  void HealWithoutDrain() {
+  void HealWithoutDrain(const std::function<void()>& after_step = [] {}) {
     cluster_.Heal();
     for (int i = 0; i < 100; ++i) {
       cluster_.Pass(Milliseconds(10));
@@ -109,8 +110,9 @@ class FallbackService : public ::testing::Test {
         } else {
           cluster_.Deliver(0);
         }
-        while (cluster_.Sync(kSelf) || cluster_.Work(kSelf) || cluster_.Work(kPeer)) {
-        }
+        do {
+          after_step();
+        } while (cluster_.Sync(kSelf) || cluster_.Work(kSelf) || cluster_.Work(kPeer));
       }
     }
   }
@@ -307,6 +309,31 @@ TEST_F(FallbackService, EveryUnpinnedConnectionWaitsForTheDrain) {
   client_ = service_->Open();
   Do({IncrementOp{"k", 1}});
   EXPECT_EQ(Value("k"), "2");
+}
+
+TEST_F(FallbackService, TheDrainEndsInTheStepThatDropsItsNamespace) {
+  cluster_.Ask(kPeer, RequestKind::kCatalogue, kSystemGroup,
+               EncodeCatalogueCommand(CreateNamespace{"carts"}));
+  cluster_.Run(Seconds(2));
+  const GroupId carts = replica().catalogue().namespaces().rbegin()->first;
+  cluster_.Feed(cluster_.LeaderOf(carts), TransferLeadership{carts, kPeer});
+  cluster_.Feed(cluster_.LeaderOf(kSystemGroup), TransferLeadership{kSystemGroup, kPeer});
+  cluster_.Run(Seconds(1));
+  Call(ChangeFallback{carts, true});
+  cluster_.Run(Milliseconds(200));
+  Isolate();
+  Call(StartFallback{carts});
+  service_->Select(client_, {.group = carts});
+  ASSERT_EQ(Set("k", "v"), "ok");
+  cluster_.Ask(kPeer, RequestKind::kCatalogue, kSystemGroup,
+               EncodeCatalogueCommand(DropNamespace{carts}));
+  cluster_.Run(Seconds(1));
+  HealWithoutDrain([&] {
+    const bool is_off = replica().fallback().StatusOf(carts).phase == FallbackPhase::kOff;
+    EXPECT_EQ(is_off, replica().group(carts) == nullptr);
+  });
+  EXPECT_EQ(replica().group(carts), nullptr);
+  EXPECT_EQ(Value("k"), NameOf(Refusal::kNoSuchNamespace));
 }
 
 TEST_F(FallbackService, OnlyRequestsForItsKeysWaitForTheDrain) {
