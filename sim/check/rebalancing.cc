@@ -37,7 +37,8 @@ void RebalancingCheck::CheckTransfer(const Replica& replica, const Raft& raft, M
   const auto failure = failures.find(target);
   const bool has_own_reason = raft.needs_state() || replica.space() != Space::kEnough ||
                               replica.disk().notice().condition != DiskCondition::kHealthy ||
-                              !replica.HasWantedMembers(raft);
+                              !replica.HasWantedMembers(raft) ||
+                              Contains(raft.mode().absent, replica.self());
   if (has_own_reason || failure == failures.end() ||
       failure->second.boot != replica.peers().BootOf(target))
     return;
