@@ -155,6 +155,16 @@ TEST(OldDiskChecks, ARestoreIsNoticedOnce) {
   EXPECT_VIOLATES(story, "OLD-2");
 }
 
+TEST(OldDiskChecks, AStoppedReplicaNoticesNothing) {
+  Story story;
+  story.RestoreAndNotice();
+  const Input old = OldDisk{NodeId(2), {}};
+  NodeView whole;
+  whole.stopped = true;
+  story.Step(kRestored, &old, whole);
+  EXPECT_CLEAN(story);
+}
+
 // ---- counting ------------------------------------------------------------------------------------------
 
 TEST(OldDiskChecks, ARecoveringNodeCompletesNoMajorityForACommit) {

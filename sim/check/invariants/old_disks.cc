@@ -71,11 +71,12 @@ void OldDiskCheck::OnStep(const ObservedStep& step) {
   } else if (const auto* const up = step.InputAs<LinkUp>()) {
     OnLinkUp(node, up->peer);
   } else if (const auto* const old = step.InputAs<OldDisk>()) {
+    // A stopped replica ignores its inputs, also the sync that would make its links forget the past boots.
+    if (step.whole.stopped) return;
     node.Expect(Check::kOldDiskHasCause, state.disk.is_unnoticed,
                 "takes its disk for old after a hello of n", old->peer,
                 ", but it has not been restored, or has noticed that before");
-    // A stopped replica records nothing, so it has to notice again after its restart.
-    if (!state.notice && !step.whole.stopped) state.notice = node.disk.last_written();
+    if (!state.notice) state.notice = node.disk.last_written();
   }
 }
 
