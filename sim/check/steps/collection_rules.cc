@@ -38,14 +38,19 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
                     ", which has not seen all that is collected");
 }
 
-void CheckRelease(const GroupStep& step, VersionVector released, const VersionVector& earlier) {
-  released.Join(earlier);
-  const auto holds_all = [&](NodeId voter) {
-    return std::ranges::all_of(released.origins(), [&](const OriginAt& last) {
+// A majority must be able to apply the log. After a change of voters, none may hold the earlier releases yet. Then only entries
+// that every voter holds may be released, because they hold back no replica.
+void CheckRelease(const GroupStep& step, const VersionVector& released,
+                  const VersionVector& earlier) {
+  const auto holds = [&](NodeId voter, const VersionVector& entries) {
+    return std::ranges::all_of(entries.origins(), [&](const OriginAt& last) {
       return step.eras.HoldsOrLost(voter, step.era_id(), last);
     });
   };
-  kCollectionRule(step, IsTrueOfMost(step.raft.configuration().incoming, holds_all),
+  const auto holds_new = [&](NodeId voter) { return holds(voter, released); };
+  const auto holds_all = [&](NodeId voter) { return holds_new(voter) && holds(voter, earlier); };
+  const NodeSet& voters = step.raft.configuration().incoming;
+  kCollectionRule(step, std::ranges::all_of(voters, holds_new) || IsTrueOfMost(voters, holds_all),
                   "releases entries that no single majority holds");
 }
 
