@@ -132,6 +132,7 @@ void Host::Route(const Effect& effect) {
       [&](const MergeEntries& e) { gate_.Add(e.group, e.after, load_for(e), e); },
       [&](const RebuildStep& e) { gate_.Add(e.group, PersistSeq(), kNoLoad, e); },
       [&](const SwitchGeneration& e) {
+        queue_.RefuseParkedWrites(e.group);
         states_.AddOpening({e.group, e.generation});
         gate_.Add(e.group, e.after, kNoLoad, e);
       },

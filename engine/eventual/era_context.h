@@ -60,7 +60,7 @@ struct EraOut {
     std::vector<OriginEntry> entries;
   };
   // Asks the state machine what a command writes, and which versions it replaces. It replies in order, by
-  // `Era::OnPrepared` or `OwnWrites::OnOverQuota`.
+  // `Era::OnPrepared` or `OwnWrites::OnRefused`.
   struct Prepare {
     Stamp stamp;
     Payload command;

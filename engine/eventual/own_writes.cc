@@ -159,11 +159,11 @@ void OwnWrites::OnPrepared(Stamp stamp, OriginSeq seq, Payload reply) {
   write.reply = std::move(reply);
 }
 
-void OwnWrites::OnOverQuota(EraContext& context, Stamp stamp) {
+void OwnWrites::OnRefused(EraContext& context, Stamp stamp, EraRefusal refusal) {
   const auto write = EndPreparation(stamp);
   if (!write->has_reply()) {
     deadlines_.erase({write->deadline, stamp});
-    Refuse(context, write->request, EraRefusal::kOverQuota);
+    Refuse(context, write->request, refusal);
   }
   started_.erase(write);
 }

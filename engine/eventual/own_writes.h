@@ -30,7 +30,7 @@ class OwnWrites {
   void StartQueued(EraContext& context, EraCore& core);
   // Each of these ends the oldest preparation, and requires its timestamp. `seq`: the number of the write's entry.
   void OnPrepared(Stamp stamp, OriginSeq seq, Payload reply);
-  void OnOverQuota(EraContext& context, Stamp stamp);
+  void OnRefused(EraContext& context, Stamp stamp, EraRefusal refusal);
   // At the end of each step: replies to the writes that have enough copies, or have timed out.
   void Acknowledge(EraContext& context, const EraCore& core);
 

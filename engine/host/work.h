@@ -34,11 +34,16 @@ struct StagedApply {
 struct DeferredAnswer {
   GenerationSwitched answer;
 };
+// Refuses a write that was still parked when another snapshot arrived, whose rows may be later than its timestamp.
+struct RefuseWrite {
+  GroupId group;
+  Version version;
+};
 
 using Work =
     std::variant<Apply, RunQuery, Prepare, MergeEntries, FindWaste, SwitchGeneration,
                  DropGeneration, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk, RebuildStep,
-                 CheckSnapshot, Reload, std::unique_ptr<StagedApply>, DeferredAnswer>;
+                 CheckSnapshot, Reload, std::unique_ptr<StagedApply>, DeferredAnswer, RefuseWrite>;
 
 // An input that makes the replica stop. It has none for that purpose, but stops when one of these answers reports a failure.
 inline Input StopInput(StopReason reason, GroupId group = {}) {

@@ -43,6 +43,14 @@ void WorkQueue::Unpark(GroupId group) {
 
 void WorkQueue::DropParked(GroupId group) { parked_.erase(group); }
 
+void WorkQueue::RefuseParkedWrites(GroupId group) {
+  if (!HasParked(group)) return;
+  for (Work& piece : parked_.at(group)) {
+    if (const auto* const write = std::get_if<Prepare>(&piece))
+      piece = RefuseWrite{group, write->version};
+  }
+}
+
 void WorkQueue::Advance(MonoTime now) {
   wakeup_ = kNever;
   for (auto group = blocked_.begin(); group != blocked_.end();) {

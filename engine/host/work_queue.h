@@ -36,6 +36,8 @@ class WorkQueue {
   // The group's parked pieces run next, in order.
   void Unpark(GroupId group);
   void DropParked(GroupId group);
+  // Replaces each parked `Prepare` of the group by its refusal.
+  void RefuseParkedWrites(GroupId group);
   bool HasParked(GroupId group) const { return parked_.contains(group); }
 
   // Makes ready what is no longer blocked.

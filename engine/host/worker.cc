@@ -247,6 +247,11 @@ Worker::Attempt Worker::Try(const Prepare& prepare) {
   return {std::move(prepared)};
 }
 
+Worker::Attempt Worker::Try(const RefuseWrite& write) {
+  if (states_.UsableMachine(write.group) == nullptr) return {};
+  return {Prepared{write.group, write.version.era, Stamp(write.version.ord), {}, {}}};
+}
+
 Worker::Attempt Worker::Try(MergeEntries& merge) {
   StateMachine* const machine = MachineOf({merge.group, merge.generation});
   if (machine == nullptr) return {};

@@ -48,6 +48,7 @@ class Worker {
   Attempt Try(const std::unique_ptr<StagedApply>& staged);
   Attempt Try(const RunQuery& query);
   Attempt Try(const Prepare& prepare);
+  Attempt Try(const RefuseWrite& write);
   Attempt Try(MergeEntries& merge);
   Attempt Try(const FindWaste& find);
   Attempt Try(const Reload& reload);

@@ -234,7 +234,8 @@ void EraTable::OnPrepared(ReplicaContext& context, const Prepared& in) {
   EraSlot* slot = Find({in.group, in.era});
   if (slot == nullptr) return context.step.out.Drop(DropReason::kStaleReply);
   Run(context, *slot, [&](Era& era, EraContext& at) {
-    if (in.over_quota) return era.writes().OnOverQuota(at, in.stamp);
+    if (in.over_quota) return era.writes().OnRefused(at, in.stamp, EraRefusal::kOverQuota);
+    if (in.writes.empty()) return era.writes().OnRefused(at, in.stamp, EraRefusal::kNotReady);
     era.OnPrepared(at, in.stamp, in.writes, in.reply);
   });
 }

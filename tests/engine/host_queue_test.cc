@@ -71,6 +71,24 @@ TEST_F(HostQueue, UnparkedWorkRunsFirstAndInOrder) {
   EXPECT_FALSE(queue.HasWork());
 }
 
+TEST_F(HostQueue, ARefusedWriteKeepsItsPlaceAmongTheParkedWork) {
+  Prepare write;
+  write.version.ord = 7;
+  queue.Park(kOne, Numbered(1));
+  queue.Park(kOne, write);
+  queue.Park(kOther, write);
+  queue.RefuseParkedWrites(kOne);
+  queue.Park(kOne, write);
+  queue.Unpark(kOther);
+  queue.Unpark(kOne);
+  queue.Pop();
+  EXPECT_EQ(std::get<RefuseWrite>(queue.Pop()).version, write.version);
+  EXPECT_TRUE(std::holds_alternative<Prepare>(queue.Pop()));
+  EXPECT_TRUE(std::holds_alternative<Prepare>(queue.Pop()));
+  queue.RefuseParkedWrites(kOne);
+  EXPECT_FALSE(queue.HasParked(kOne));
+}
+
 TEST_F(HostQueue, TrimmingKeepsTheNewestQueriesAndAllOtherWork) {
   queue.PushBack(CloseSnapshot{kOne});
   for (std::uint64_t number = 1; number <= 1000; ++number) {
