@@ -287,7 +287,14 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
     if (promised == one.promised.end() || one.lost || Contains(absent, node) ||
         Contains(group.restored, node))
       continue;
-    expect(Check::kCut, cut.Covers(StillThere(era, promised->second)),
+    // A node that does not know of its removal yet still accepts an absentee's entries. They return from there, as late writes.
+    const bool was_removed = !group.members.empty() && !Contains(members, node);
+    const auto is_kept = [&](const OriginAt& last) {
+      const auto holds = [&](NodeId absentee) { return HoldsOrLost(absentee, era, last); };
+      return cut.Holds(last) || (was_removed && std::ranges::any_of(absent, holds));
+    };
+    const VersionVector reported = StillThere(era, promised->second);
+    expect(Check::kCut, std::ranges::all_of(reported.origins(), is_kept),
            absl::StrCat("all that n", node.value(),
                         " had reported holding: ", Render(promised->second)));
   }
