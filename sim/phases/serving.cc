@@ -96,6 +96,10 @@ void ServingMonitor::LookAtBoot(const Machine& machine, GroupId group, const Sou
   if (!before_boot_.contains(key) || !ReportsReady(machine, group) ||
       !ReportsReady(machine, kSystemGroup))
     return;
+  // The leader sends nothing to a node that it has removed, so that node's fallback timer fires as in a partition.
+  if (!(*leader)->replica()->group(group)->configuration().IsMember(machine.id()) &&
+      machine.replica()->fallback().StatusOf(group).phase == FallbackPhase::kActive)
+    return;
   const Committed committed = before_boot_.extract(key).mapped();
   const Raft& raft = *machine.replica()->group(group);
   if (raft.term() != committed.term) return;
