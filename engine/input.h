@@ -154,8 +154,8 @@ struct Prepared {
   GroupId group;
   std::uint32_t era = 0;
   Stamp stamp;              // of the write, as it was asked for
-  Payload writes;           // an OriginEntry's payload; empty: the write is refused
-  Payload reply;            // an encoded KvReply
+  Payload writes;           // an OriginEntry's payload
+  Payload reply;            // an encoded KvReply; empty: the write is refused
   bool ok = true;           // false: the map failed; the node stops
   bool over_quota = false;  // it is not to be made
   friend bool operator==(const Prepared&, const Prepared&) = default;

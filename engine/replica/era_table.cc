@@ -242,7 +242,7 @@ void EraTable::OnPrepared(ReplicaContext& context, const Prepared& in) {
   if (slot == nullptr) return context.step.out.Drop(DropReason::kStaleReply);
   Run(context, *slot, [&](Era& era, EraContext& at) {
     if (in.over_quota) return era.writes().OnRefused(at, in.stamp, EraRefusal::kOverQuota);
-    if (in.writes.empty()) return era.writes().OnRefused(at, in.stamp, EraRefusal::kNotReady);
+    if (in.reply.empty()) return era.writes().OnRefused(at, in.stamp, EraRefusal::kNotReady);
     era.OnPrepared(at, in.stamp, in.writes, in.reply);
   });
 }

@@ -143,9 +143,9 @@ std::string Text(const Input& input) {
           },
           [](const Prepared& in) {
             return absl::StrCat(quorate::Show(in.group), " write stamped ", in.stamp.value(),
-                                in.over_quota                ? " is over the quota"
-                                : in.ok && in.writes.empty() ? " is refused"
-                                                             : " is prepared",
+                                in.over_quota               ? " is over the quota"
+                                : in.ok && in.reply.empty() ? " is refused"
+                                                            : " is prepared",
                                 Failed(in.ok));
           },
           [](const RebuildStepDone& in) {

@@ -21,6 +21,7 @@ struct OpenRequest {
   // When it arrived:
   std::pair<std::uint32_t, std::uint64_t> last_round = {};  // era and number
   std::uint64_t members_epoch = 0;
+  Generation generation = {};
 };
 
 // What the group has received and emitted.

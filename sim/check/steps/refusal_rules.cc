@@ -50,8 +50,11 @@ bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
   if (refusal == Refusal::kNoReplica)
     return era == nullptr || step.replica.writer() == WriterId() ||
            !Contains(voters(), raft.self());
+  // A write's timestamp may be earlier than the rows of a snapshot that arrived after it.
   if (refusal == Refusal::kLoading)
     return raft.replays() || raft.needs_state() ||
+           (step.InputAs<Prepared>() != nullptr &&
+            open.generation != raft.log().start().generation) ||
            (era != nullptr && era->logs().merged() != era->logs().have());
   if (refusal == Refusal::kClockSkewed)
     return !open.had_cluster_time || !step.replica.clock().verified() ||

@@ -103,6 +103,8 @@ void StepSplitter::AddInput(const Replica& replica, const Input& input, MonoTime
       const Duration timeout =
           request.timeout == Duration() ? replica.options().request_timeout : request.timeout;
       OpenRequest& open = requests[request.id] = {request, now + timeout, had_cluster_time};
+      if (const Raft* const raft = replica.group(request.group))
+        open.generation = raft->log().start().generation;
       TrafficOf(request.group).requests.push_back(&open);
     }
   } else if (const auto* const link = std::get_if<LinkUp>(&input)) {
