@@ -49,8 +49,9 @@ bool Raft::VotedUntilNow() const {
 // (1 2 3) and the learner 4, node 1 appends (1 2 3 4) and sends it to nobody; 2, elected by 3, sends its barrier to 4
 // alone and dies. Now 1 needs 4, whose log is longer; 3 needs 1, whose log is longer; and nobody but 4 can lead. It
 // campaigns by the configuration that it has, does not count itself, and makes way once its barrier is committed.
+// So does a node that has left: the remaining voters may return from old disks that lack the change, and then need its vote.
 void Raft::NoteShorterLog() {
-  if (Contains(configuration().learners, self_)) is_counted_on_ = true;
+  if (!configuration().IsVoter(self_)) is_counted_on_ = true;
 }
 
 bool Raft::InContactWithQuorum(const StepContext& context, const Configuration& of) const {

@@ -8,13 +8,19 @@ bool IsLogBehind(EntryId last, EntryId other) {
   return last.term < other.term || (last.term == other.term && last.index < other.index);
 }
 
+bool Votes(const Configuration& configuration, NodeId node) {
+  return IsAmong(configuration.incoming, node) || IsAmong(configuration.outgoing, node);
+}
+
 }  // namespace
 
 void LeaderCheck::OnVoteRequest(const GhostReplica& replica, const VoteRequest& request) {
   const EntryId own = replica.written().last_entry();
   SOMETIMES(request.last.term < own.term && request.last.index > own.index,
             "candidate.longer_log_of_older_term");
-  if (IsLogBehind(request.last, own)) asked_by_shorter_log_[replica] = true;
+  const Configuration* const active = replica.ActiveConfiguration().second;
+  if (IsLogBehind(request.last, own) && (active == nullptr || !Votes(*active, replica.node.id)))
+    asked_by_shorter_log_[replica] = true;
 }
 
 void LeaderCheck::OnSend(const ObservedStep& step, const GhostReplica& replica, const Send& send) {
@@ -41,7 +47,7 @@ void LeaderCheck::OnSend(const ObservedStep& step, const GhostReplica& replica, 
 }
 
 // Besides voters, two kinds of node may campaign, because they may hold entries that no voter has:
-// one whose removal it does not know to be committed, and a learner that a shorter log asked to vote.
+// one whose removal it does not know to be committed, and one that a shorter log asked for a vote that it did not have.
 void LeaderCheck::CheckCampaign(const GhostReplica& replica, const GroupView& view) {
   const GroupView* before = replica.before();
   if (before == nullptr || view.configuration == nullptr) return;
@@ -52,11 +58,8 @@ void LeaderCheck::CheckCampaign(const GhostReplica& replica, const GroupView& vi
   const auto [at, last] = replica.ActiveConfiguration();
   const auto* settled = at > view.commit ? replica.ConfigurationAt(Before(at)).second : last;
   if (last == nullptr || settled == nullptr) return;
-  const auto votes = [&](const Configuration& configuration) {
-    return IsAmong(configuration.incoming, id) || IsAmong(configuration.outgoing, id);
-  };
-  const bool is_needed = asked_by_shorter_log_[replica] && IsAmong(last->learners, id);
-  replica.Expect(Check::kRoles, votes(*last) || votes(*settled) || is_needed,
+  replica.Expect(Check::kRoles,
+                 Votes(*last, id) || Votes(*settled, id) || asked_by_shorter_log_[replica],
                  "campaigns without being a voter");
 }
 
