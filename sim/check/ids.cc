@@ -133,7 +133,7 @@ constexpr CheckRow kCheckRows[] = {
      "a recovering node wins a pre-vote or an election only with all voters"},
     {Check::kRecoveryNeedsNewEntry, "OLD-5",
      "a restored node is recovering in each group until it holds a committed entry that was "
-     "created after the restore"},
+     "created after the restore, and at most until a heartbeat shows it one"},
     {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time"},
     {Check::kOldClusterServes, "OLD-7",
      "after old disks may have lost writes, the healed cluster converges and serves again in time; "

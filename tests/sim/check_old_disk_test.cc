@@ -269,5 +269,27 @@ TEST(OldDiskChecks, ANewEntryEndsARecoveryOnceItIsHeldAndCommitted) {
   }
 }
 
+// The node cannot tell that entry 2 is new, because the leader has appended it before it has heard of the recovery.
+TEST(OldDiskChecks, ARecoveryEndsWithTheHeartbeatForAnEntryThatFollowsItsReport) {
+  for (const auto& [shown, links_again] : {std::pair(2U, false), {3U, false}, {3U, true}}) {
+    Story story;
+    story.RestoreAndNotice();
+    story.Append(1, {CommandOfTerm(1, "a"), Barrier(1)});
+    HeartbeatReply reply;
+    reply.items.push_back(
+        {.group = kGroup, .term = Term(1), .counter = {}, .follows = true, .is_recovering = true});
+    const Input report = FrameReceived{NodeId(kRestored), LinkSession(1), {{kEveryGroup, reply}}};
+    story.Step(1, &report);
+    story.Spread(3);
+    if (links_again) story.Link(1, kRestored);
+    EXPECT_CLEAN(story);
+    Heartbeat heartbeat;
+    heartbeat.items.push_back({kGroup, Term(1), ReadCounter(), At(shown, 1)});
+    const Input shows = FrameReceived{NodeId(1), LinkSession(1), {{kEveryGroup, heartbeat}}};
+    story.Step(kRestored, &shows);
+    EXPECT_VIOLATES(story, shown == 3 && !links_again ? "OLD-5" : "nothing");
+  }
+}
+
 }  // namespace
 }  // namespace quorate::sim::check_old_disk_test

@@ -5,6 +5,13 @@
 #include "absl/strings/str_cat.h"
 
 namespace quorate::sim {
+namespace {
+
+bool Leads(const GroupView& view, NodeId peer) {
+  return view.role == Role::kLeader && std::ranges::count(view.peers, peer, &PeerView::node) > 0;
+}
+
+}  // namespace
 
 bool OldDiskCheck::Disk::Lacks(const DiskPoint& point) const {
   if (writes.empty() || point.boot < writes.begin()->first) return false;
@@ -32,6 +39,7 @@ void OldDiskCheck::OnBoot(NodeId node) {
   state.came = {};
   ++state.boots_since_restore;
   state.notice.reset();
+  state.reported.clear();
 }
 
 void OldDiskCheck::OnDurable(const GhostNode& node, PersistSeq upto) {
@@ -68,7 +76,14 @@ void OldDiskCheck::OnStep(const ObservedStep& step) {
   if (const auto* const frame = step.InputAs<FrameReceived>()) {
     DiskPoint& heard = state.heard[frame->from];
     heard = std::max(heard, state.came.sender);
+    for (const PeerMessage& message : frame->messages) {
+      if (const auto* const reply = std::get_if<HeartbeatReply>(&message.message))
+        NoteReports(step, frame->from, *reply);
+      if (const auto* const heartbeat = std::get_if<Heartbeat>(&message.message))
+        CheckRecoveriesEnd(step, frame->from, *heartbeat);
+    }
   } else if (const auto* const up = step.InputAs<LinkUp>()) {
+    std::erase_if(state.reported, [up](const auto& one) { return one.first.first == up->peer; });
     OnLinkUp(node, up->peer);
   } else if (const auto* const old = step.InputAs<OldDisk>()) {
     // A stopped replica ignores its inputs, also the sync that would make its links forget the past boots.
@@ -93,8 +108,42 @@ void OldDiskCheck::OnLinkUp(const GhostNode& node, NodeId peer) {
                          ", which had not heard it since the copy");
 }
 
+// A leader appends nothing during a transfer, and a recovery of the system group also waits for the catalogue.
+void OldDiskCheck::NoteReports(const ObservedStep& step, NodeId peer, const HeartbeatReply& reply) {
+  for (const HeartbeatReplyItem& item : reply.items) {
+    if (!item.is_recovering || !item.follows || item.group == kSystemGroup) continue;
+    const auto can_append = [&](const GroupView* view) {
+      return view != nullptr && Leads(*view, peer) && view->term == item.term &&
+             !view->handing_over;
+    };
+    const GroupView* const view = step.After(item.group);
+    if (can_append(view) && can_append(step.node.ReplicaOf(item.group).before()))
+      nodes_[step.node.id.value()].reported.try_emplace({peer, item.group}, view->last.index);
+  }
+}
+
+void OldDiskCheck::CheckRecoveriesEnd(const ObservedStep& step, NodeId leader,
+                                      const Heartbeat& heartbeat) {
+  const auto& reported = nodes_[leader.value()].reported;
+  if (reported.empty() || step.whole.stopped) return;
+  for (const HeartbeatItem& item : heartbeat.items) {
+    const auto entry = reported.find({step.node.id, item.group});
+    const GroupView* const view = step.After(item.group);
+    if (entry == reported.end() || view == nullptr || view->term != item.term ||
+        std::min(item.commit.index, view->commit) < entry->second)
+      continue;
+    step.node.ReplicaOf(item.group)
+        .Expect(Check::kRecoveryNeedsNewEntry, !view->is_recovering,
+                "is still recovering, although n", leader, " has shown it that the new entry ",
+                entry->second, " is committed");
+  }
+}
+
 void OldDiskCheck::OnView(const GhostReplica& replica, const GroupView& view) {
-  const State& state = nodes_[replica.node.id.value()];
+  State& state = nodes_[replica.node.id.value()];
+  std::erase_if(state.reported, [&](const auto& one) {
+    return one.first.second == view.group && !Leads(view, one.first.first);
+  });
   if (replica.forgotten.empty() || (state.disk.is_unnoticed && !state.notice)) return;
   replica.Expect(Check::kRecoveryNeedsNewEntry, view.is_recovering || !replica.IsRecovering(),
                  "is not recovering, although it holds no committed entry that was created after "

@@ -56,9 +56,13 @@ class OldDiskCheck {
     Heard heard;
     FrameLabel came;
     std::optional<PersistSeq> notice;  // the write that records the old disk
+    // As a leader: its last entry when a peer had first reported a recovery over the current link.
+    std::map<std::pair<NodeId, GroupId>, Index> reported;
   };
 
   void OnLinkUp(const GhostNode& node, NodeId peer);
+  void NoteReports(const ObservedStep& step, NodeId peer, const HeartbeatReply& reply);
+  void CheckRecoveriesEnd(const ObservedStep& step, NodeId leader, const Heartbeat& heartbeat);
 
   Places<State> nodes_;
   std::optional<std::string> missed_;
