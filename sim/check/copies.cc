@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
+#include "engine/raft/codec.h"
 #include "engine/rows/meta_rows.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
@@ -140,8 +141,9 @@ class LossSearch {
     // If half of the voters lack it, the others are no majority.
     return std::ranges::all_of(context_.voter_sets, [&](const NodeSet& voters) {
       const auto lacks = [&](const DiskCopy& copy) {
-        return Contains(voters, copy.node) && !Contains(context_.recovering, copy.node) &&
-               !Holds(copy, entry) && copy.logs.at(kRaftLog).start < entry.number;
+        return Contains(voters, copy.node) && !copy.is_recovering &&
+               !Contains(context_.recovering, copy.node) && !Holds(copy, entry) &&
+               copy.logs.at(kRaftLog).start < entry.number;
       };
       return std::cmp_greater_equal(2 * std::ranges::count_if(copies_, lacks), voters.size());
     });
@@ -219,6 +221,8 @@ std::optional<DiskCopy> ReadCopy(NodeId node, const DiskRows& disk, GroupId grou
                 .origins = DecodeOrigins(row(LogTag::kOrigins)).value_or(OriginsRow()),
                 .logs = {{kRaftLog, {start->start.entry.index.value(), tail->last.value()}}},
                 .state = ReadStoredState(disk, {group, start->start.generation})};
+  Decoder hard_state(row(LogTag::kHardState));
+  copy.is_recovering = DecodeHardState(hard_state).is_recovering;
   for (const OriginRow& origin : copy.origins.origins)
     copy.logs[{origin.era, origin.origin}] = {origin.dropped.seq.value(), origin.last.seq.value()};
   if (copy.state && copy.state->merged.sealed()) {  // a deleted log counts as compacted

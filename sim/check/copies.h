@@ -49,6 +49,8 @@ struct DiskCopy {
   OriginsRow origins;
   std::map<LogName, Log> logs;
   std::optional<State> state;  // nullopt: its position is unreadable
+  // A restored node cannot tell which entries are new until its leader shows it one. OLD-5 checks this flag both ways.
+  bool is_recovering = false;
 };
 
 // nullopt: the disk does not have the namespace.

@@ -206,7 +206,8 @@ std::int64_t Phases::DueAt(std::int64_t deadline) const {
 // A node stops when its peers tell it that they have no copy either. So that the other namespaces can be checked, those
 // replies are lost from now on, and a restart makes the nodes forget the ones that they have.
 bool Phases::LeaveOutLostGroups() {
-  // The nodes can often recover a merged write from its rows, even if that is not sure.
+  // The nodes can often recover a merged write from its rows, even if that is not sure. An entry may be decided once a voter
+  // has ended its recovery.
   constexpr std::int64_t kTimeoutsForRecovery = 20;
   const std::int64_t recovered_by =
       waiting_since_ +
@@ -214,7 +215,9 @@ bool Phases::LeaveOutLostGroups() {
   bool waits = false;
   for (const auto& [group, loss] : shared_.data_loss.Excuses()) {
     if (shared_.IsLeftOut(group)) continue;
-    if (loss.exemption == Exempt::kMergedWrite && shared_.now() < DueAt(recovered_by)) {
+    const bool may_pass =
+        loss.exemption == Exempt::kMergedWrite || loss.exemption == Exempt::kUndecidedEntry;
+    if (may_pass && shared_.now() < DueAt(recovered_by)) {
       waits = true;
     } else {
       shared_.Grant(loss.exemption, group, loss.why);

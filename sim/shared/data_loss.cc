@@ -76,14 +76,11 @@ void RollBackToLogStart(DiskCopy& copy) {
 void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject) {
   const std::map<GroupId, std::string> before = FindLosses();
   for (auto& [group, excuse] : excuses_) {
-    if (before.contains(group)) continue;
-    excuse.clear();
-    recovering_at_loss_.erase(group);
+    if (!before.contains(group)) excuse.clear();
   }
   inject();
   for (const auto& [group, lost] : FindLosses()) {
     if (before.contains(group)) continue;
-    recovering_at_loss_[group] = ContextOf(group).recovering;
     excuses_[group] =
         absl::StrCat(" copy is left of ", lost, " of group ", group.value(), " since ",
                      std::string(fault), " on n", node.value(), " at event ", verdicts_.event());
@@ -290,8 +287,7 @@ std::vector<DiskCopy> DataLoss::CopiesOf(const Disks& disks, GroupId group) cons
 
 CopyContext DataLoss::ContextOf(GroupId group) const {
   NodeSet members;
-  const auto at_loss = recovering_at_loss_.find(group);
-  NodeSet recovering = at_loss == recovering_at_loss_.end() ? NodeSet() : at_loss->second;
+  NodeSet recovering;
   for (const auto& one : disks_) {
     if (invariants_.IsRecovering(one.first, group)) Insert(recovering, one.first);
     if (members_.MayBeMember(group, one.first)) Insert(members, one.first);

@@ -89,8 +89,6 @@ class DataLoss {
   const Members& members_;
   std::map<NodeId, std::function<Disk()>> disks_;
   std::map<GroupId, std::string> excuses_;  // empty: the namespace was saved after all
-  // They cannot tell that an entry before the lost one was created after their restore, and no later one commits.
-  std::map<GroupId, NodeSet> recovering_at_loss_;
   std::set<std::pair<NodeId, MapSpace>> hit_states_;
 };
 

@@ -15,6 +15,7 @@ class Copies : public testing::Test {
     for (const NodeId node : voters_)
       copies_.push_back({node, {}, {}, {{{}, {0, 10}}}, DiskCopy::State{Index(10)}});
   }
+  DiskCopy& Copy(std::size_t node) { return copies_[node]; }
   DiskCopy::Log& Log(std::size_t node) { return copies_[node].logs.at({}); }
   DiskCopy::State& State(std::size_t node) { return copies_[node].state.value(); }
   void AddVoter() {
@@ -81,6 +82,14 @@ TEST_F(Copies, AnEntryThatAMajorityLacksIsNotNeeded) {
 TEST_F(Copies, ARecoveringVoterMayHaveHeldAnEntryThatItLacks) {
   Log(0) = {0, 11, {11}};
   EXPECT_EQ(Loss({NodeId(2)}), "entry 11");
+}
+
+TEST_F(Copies, AnEntryIsUndecidedUntilAVoterHasLearnedThatItsRecoveryIsOver) {
+  Log(0) = {0, 11, {11}};
+  Copy(1).is_recovering = true;
+  EXPECT_EQ(Loss(), "entry 11");
+  Copy(1).is_recovering = false;
+  EXPECT_EQ(Loss(), "");
 }
 
 TEST_F(Copies, AnEntryThatHalfOfTheVotersLackIsNotNeeded) {

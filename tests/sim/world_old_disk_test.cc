@@ -12,9 +12,10 @@ namespace quorate::sim::world_old_disk_test {
 namespace {
 
 // Node 1 leads, and all disks are copied at 1 s.
-Scenario ScenarioWith(const std::string& schedule) {
+Scenario ScenarioWith(const std::string& schedule, const std::string& options = "") {
   return ParseScenario(R"({"format":1,"about":"Test.","time":{"horizon":"5s"},
-    "cluster":{"nodes":3,"options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
+    "cluster":{"nodes":3,"options":{)" +
+                           options + R"("heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
     "workload":{"clients":3,"rate":"60/s","keys":5},"budget":{"over_budget":true},"schedule":[
     {"at":"700ms","do":"transfer","to":1},{"at":"1s","do":"image","node":1},
     {"at":"1s","do":"image","node":2},{"at":"1s","do":"image","node":3},)" +
@@ -55,6 +56,26 @@ TEST(OldDisks, AFirstPeerThatWasAwaySinceTheCopyExcusesTheRun) {
     {"at":"3s","do":"crash","node":1,"for":"1s"},)" +
                                    Restore(3));
   EXPECT_EQ(Summary(result), "unheard-copy");
+}
+
+// Node 3 holds new committed entries, but gets no heartbeat. Then the only copy of an uncommitted entry is damaged.
+TEST(OldDisks, AnEntryStaysUndecidedOnlyIfNoHeartbeatCanEndTheRecovery) {
+  for (const bool keeps_leader : {false, true}) {
+    const std::string fault =
+        keeps_leader ? R"("do":"drop_messages","type":"append_request","direction":"out_of")"
+                     : R"("do":"isolate")";
+    const Scenario scenario =
+        ScenarioWith(Restore(3) + R"(,
+      {"at":"3s","do":"drop_messages","node":3,"type":"heartbeat","direction":"into","for":"3s"},
+      {"at":"3500ms","node":1,"for":"400ms",)" +
+                         fault + R"(},
+      {"at":"3501ms","do":"put","node":1,"key":"k","value":"v"},
+      {"at":"3550ms","do":"damage","node":1,"store":"log","salt":2,"for":"5ms"})",
+                     R"("snapshot_every":3,"log_keep":0,"log_cache_entries":0,)");
+    RunResult result = RunOnce(scenario, Draw(scenario, 2), 2, {});
+    EXPECT_EQ(Summary(result), keeps_leader ? "pass" : "undecided-entry");
+    EXPECT_EQ(result.marks["repair.uncommitted_entry_discarded"], keeps_leader ? 1U : 0U);
+  }
 }
 
 TEST(OldDisks, WithMostOrAllDisksOldTheClusterStillHasToServeAgain) {
