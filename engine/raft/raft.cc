@@ -16,14 +16,22 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
   return std::max(group.applied, group.start.entry);
 }
 
-// No other voter remembers the terms of a sole voter. After a restore it would lead one of them again, and its learners would
-// take two different entries for the same. So after a boot it skips a random number of terms. The key is the time, because a
-// restore also repeats boot numbers.
-Term FirstTermToLead(const StepContext& context, const Raft& raft) {
-  constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
+// After a restore that nobody has noticed, a node could lead a term that has had a leader, and the members would take two
+// different entries for the same. Only the other voters could tell it, so it may be so if there is none or one is unreachable.
+bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term term_at_boot) {
   const Configuration& members = raft.configuration();
-  if (members.HasVoterBesides(raft.self()) || members.Members().size() == 1)
-    return Next(raft.term());
+  if (!members.HasVoterBesides(raft.self())) return members.Members().size() > 1;
+  if (context.version < kClusterVersion7 || raft.log().TermAt(raft.commit()) > term_at_boot)
+    return false;
+  return std::ranges::any_of(members.Members(), [&](NodeId node) {
+    return node != raft.self() && members.IsVoter(node) &&
+           context.peers.SessionOf(node) == LinkSession();
+  });
+}
+
+// Skips a random number of terms. The key is the time, because a restore also repeats boot numbers.
+Term UnusedTerm(const StepContext& context, const Raft& raft) {
+  constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
   const std::uint64_t bits =
       Prf(context.options.seed, NameKey("election.term"), raft.group().value(),
           static_cast<std::uint64_t>(context.now.wall.ns));
@@ -338,7 +346,9 @@ void Raft::BecomePreCandidate(StepContext& context) {
 void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
-  const Term term = last_leader_ == NodeId() ? FirstTermToLead(context, *this) : Next(hard_.term);
+  const bool skips =
+      last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_);
+  const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());
   hard_ = {.term = term, .vote = self_, .is_recovering = hard_.is_recovering};

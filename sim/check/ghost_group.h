@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -57,6 +58,8 @@ class GroupGhost {
 
   // Some node was told that the namespace is gone: nobody needs to hold anything of it any more.
   bool dropped = false;
+
+  std::set<Term> terms;  // that some replica has been in
 
   // ---- configurations ---------------------------------------------------------------------------------
   std::map<EntryId, Configuration> configurations;  // that were ever appended

@@ -301,6 +301,14 @@ std::optional<Term> Invariants::committed_term(GroupId group, Index index) const
   return entry == nullptr ? std::nullopt : std::optional(entry->term);
 }
 
+Term Invariants::WithoutSkips(GroupId group, Term term) const {
+  const auto slot = parts_->cluster.FindSlot(group);
+  if (!slot) return term;
+  const std::set<Term>& terms = parts_->cluster.ghost(*slot).terms;
+  return Term(static_cast<std::uint64_t>(
+      std::distance(terms.upper_bound(Term()), terms.upper_bound(term))));
+}
+
 NodeId Invariants::latest_leader(GroupId group) const {
   const auto slot = parts_->cluster.FindSlot(group);
   return slot ? parts_->leaders.Latest(*slot) : NodeId();

@@ -143,6 +143,8 @@ class Invariants {
   std::optional<Term> committed_term(GroupId group, Index index) const;
   // The leader of the highest term so far; 0 = nobody.
   NodeId latest_leader(GroupId group) const;
+  // What `term` would be if no candidate had skipped any.
+  Term WithoutSkips(GroupId group, Term term) const;
 
  private:
   struct Parts;

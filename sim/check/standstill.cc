@@ -40,14 +40,6 @@ void StandstillWatch::OnLook(const Look& look) {
   for (const Node& node : look.nodes) {
     if (node.leads && node.term == term) applied = node.applied;
   }
-  // A sole voter skips terms when it campaigns, which is one election.
-  const auto is_sole = [](std::uint32_t voters) { return std::has_single_bit(voters); };
-  if (term > term_ && !look.voters.empty() && std::ranges::all_of(look.voters, is_sole)) {
-    for (Quorum& quorum : quorums_) {
-      if (quorum.began)
-        quorum.began = Term(quorum.began->value() + term.value() - term_.value() - 1);
-    }
-  }
   moved_ = term != term_ || applied != applied_;
   term_ = term;
   applied_ = applied;

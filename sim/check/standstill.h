@@ -37,7 +37,7 @@ class StandstillWatch {
   };
   struct Node {
     bool sound = false;
-    Term term;
+    Term term;  // skipped ones are not counted
     EntryId last;
     Index applied;
     bool leads = false;

@@ -157,7 +157,7 @@ void Phases::LookForStandstill(const Soundness& sound) {
       continue;
     }
     if (!shared_.members.MayBeMember(kDefaultNamespace, machine->id())) continue;
-    node.term = raft->term();
+    node.term = shared_.invariants.WithoutSkips(kDefaultNamespace, raft->term());
     node.last = raft->log().last();
     node.applied = raft->applied();
     node.hung = machine->disk().StalledUntil(StorePart::kLog) > shared_.now();

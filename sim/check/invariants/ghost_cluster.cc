@@ -62,6 +62,8 @@ void GhostReplica::Drop(PersistSeq seq) {
 }
 
 void GhostReplica::Remember(const GroupView& view) {
+  if (!has_view) term_at_boot = view.term;
+  if (view.term != last_view.term) ghost.terms.insert(view.term);
   last_view = view;
   last_view.configuration = nullptr;  // the engine owns it
   has_view = true;

@@ -67,6 +67,7 @@ struct GhostReplica : Reporter {
   const std::size_t number;  // numbers all replicas densely
   GroupView last_view{};     // outlives the process; has no configuration
   bool has_view = false;
+  Term term_at_boot{};
   bool dropped = false;                   // this boot has dropped the namespace
   std::vector<ForgottenLog> forgotten{};  // one for each restore
 };

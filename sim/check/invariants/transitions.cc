@@ -111,7 +111,9 @@ void CheckTermChange(const ObservedStep& step, const GhostReplica& replica, cons
   if (view.term != before.term) {
     const Term known = std::max(before.term, highest);
     const Configuration& members = *view.configuration;
-    const bool may_skip = !members.HasVoterBesides(step.node.id) && members.Members().size() > 1;
+    const bool may_skip = members.HasVoterBesides(step.node.id)
+                              ? before.applied.term <= replica.term_at_boot
+                              : members.Members().size() > 1;
     const bool campaigns = view.vote == step.node.id && (may_skip || view.term == Next(known));
     replica.Expect(Check::kTermSource, view.term <= known || campaigns, "adopts term ", view.term,
                    ", which no message carried");

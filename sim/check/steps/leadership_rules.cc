@@ -22,6 +22,20 @@ void CheckPreVote(const GroupStep& step) {
   });
 }
 
+void CheckSkippedTerms(const GroupStep& step) {
+  const Raft& raft = step.raft;
+  const auto* const candidacy = std::get_if<Candidacy>(&raft.role_state());
+  const Configuration& members = raft.configuration();
+  if (candidacy == nullptr || candidacy->kind != VoteKind::kVote ||
+      raft.term() <= Next(step.before.term) || !members.HasVoterBesides(raft.self()))
+    return;
+  const auto is_unreachable = [&](NodeId node) {
+    return node != raft.self() && members.IsVoter(node) && !step.replica.IsLinkedWith(node);
+  };
+  kLeadershipRule(step, std::ranges::any_of(members.Members(), is_unreachable),
+                  "skips terms, although it is linked with all voters");
+}
+
 void CheckQuiesced(const GroupStep& step) {
   const Raft& raft = step.raft;
   kLeadershipRule(step, !raft.needs_state(), "quiesces while it needs a state");
@@ -75,6 +89,7 @@ void LeadershipRules::OnStep(const GroupStep& step) {
   if (step.raft.asleep()) CheckQuiesced(step);
   CheckCampaign(step);
   CheckPreVote(step);
+  CheckSkippedTerms(step);
   if (!step.keeps_leading()) {
     transfer_.reset();
     failed_ = {};
