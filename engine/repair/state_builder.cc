@@ -1,6 +1,8 @@
 #include "engine/repair/state_builder.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <limits>
 #include <utility>
 
 #include "engine/base/match.h"
@@ -137,7 +139,10 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
 
 StateBuilder::Outcome StateBuilder::ReadMeta(const MapSpace& space,
                                              const StateMachine* open) const {
-  const absl::StatusOr<ReadablePage> page = ReadPage(space, {Table::kMeta});
+  // The meta row and the row of ends before it are needed together, whatever the limits of a page are.
+  constexpr MapLimit kBothRows{.rows = 2, .bytes = std::numeric_limits<std::size_t>::max()};
+  const absl::StatusOr<ReadablePage> page =
+      map_.ScanReadable(space, Table::kMeta, {}, std::nullopt, kBothRows);
   if (!page.ok()) return page.status();
   if (!page->rows.empty() && page->rows.back().key == kMetaKey) {
     const std::string_view ends =
