@@ -10,6 +10,20 @@
 namespace quorate {
 namespace {
 
+// Only closed eras make a cut older: an absentee may have been restored, and may still be writing in an era before its debt.
+void ForgetOldCuts(LateState& state, std::uint32_t current_era, const KvLimits& limits) {
+  for (const auto& one : state.table.ToMap()) {
+    const std::uint32_t era = one.first.first;
+    if (state.Find(era) != nullptr) continue;
+    const auto later_open = std::ranges::count_if(state.eras, [era](const LateEra& later) {
+      return later.era > era && later.era % 2 == era % 2 && !later.debtors.empty();
+    });
+    const std::uint32_t later_ended = (current_era - 1 - era) / 2;
+    if (std::cmp_greater_equal(later_ended - later_open, limits.max_late_eras))
+      state.table.Erase(era);
+  }
+}
+
 OriginPlace PlaceAfterLate(OriginPlace place, std::span<const OriginEntry> entries) {
   for (const OriginEntry& entry : entries)
     place = {Next(place.seq), entry.stamp, ChainOf(place.chain, Next(place.seq), entry)};
@@ -59,11 +73,8 @@ void LateApplier::StoreCut(const SwitchStep& step) {
   LogEnds& cut = map[{era, NodeId()}];
   if (meta_.merged.sealed()) cut = meta_.merged.sealed()->ends;
   for (const OriginEnd& end : step.ends) cut.Set(end.origin, end.place);
-  std::erase_if(map, [&](const auto& one) {
-    const std::uint32_t later_eventual_eras = (era - one.first.first) / 2;
-    return later_eventual_eras >= limits_.max_late_eras && state_.Find(one.first.first) == nullptr;
-  });
   state_.table.Assign(std::move(map));
+  ForgetOldCuts(state_, era + 1, limits_);
 }
 
 void LateApplier::OnCollect(Stamp upto) {
@@ -161,11 +172,13 @@ LateStatus LateApplier::Run(const SettleDebt& settle) {
   LateEra& era = *state_.Find(settle.era);
   if (era.since != settle.since) return LateStatus::kChanged;
   Remove(era.debtors, settle.node);
+  ForgetOldCuts(state_, meta_.mode.era, limits_);
   return LateStatus::kDone;
 }
 
 LateStatus LateApplier::Run(const CancelDebts& cancel) {
   for (LateEra& era : state_.eras) Remove(era.debtors, cancel.node);
+  ForgetOldCuts(state_, meta_.mode.era, limits_);
   return LateStatus::kDone;
 }
 

@@ -57,8 +57,9 @@ void LateModel::OnRelease(Index index, const Release& release) {
 
 bool LateModel::Remembers(std::uint32_t era) const {
   if (fallback_eras_.contains(era) || now_.IsOpen(era)) return true;
-  const auto later = std::distance(eventual_eras_.upper_bound(era), eventual_eras_.end());
-  return stored_cuts_.contains(era) && std::cmp_less(later, limits_.max_late_eras);
+  const auto later_closed = std::count_if(eventual_eras_.upper_bound(era), eventual_eras_.end(),
+                                          [this](std::uint32_t one) { return !now_.IsOpen(one); });
+  return stored_cuts_.contains(era) && std::cmp_less(later_closed, limits_.max_late_eras);
 }
 
 void LateModel::OnComplete(Index index, const ModeState& ending, const SwitchStep& step) {
