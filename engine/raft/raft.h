@@ -491,7 +491,7 @@ class Raft {
   MonoTime leader_contact_;  // when leader_ was last heard from
   bool asleep_ = false;
   MonoTime woken_at_{};         // last
-  bool is_counted_on_ = false;  // no voter, but somebody with a shorter log has asked for its vote
+  bool is_counted_on_ = false;  // no voter, but a node with a shorter log has requested its vote
   MonoTime election_deadline_ = kNever;
   std::uint64_t timeouts_drawn_ = 0;
   Duration election_timeout_;
