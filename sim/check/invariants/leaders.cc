@@ -8,7 +8,7 @@ bool IsLogBehind(EntryId last, EntryId other) {
   return last.term < other.term || (last.term == other.term && last.index < other.index);
 }
 
-bool Votes(const Configuration& configuration, NodeId node) {
+bool HasVoteIn(const Configuration& configuration, NodeId node) {
   return IsAmong(configuration.incoming, node) || IsAmong(configuration.outgoing, node);
 }
 
@@ -19,7 +19,7 @@ void LeaderCheck::OnVoteRequest(const GhostReplica& replica, const VoteRequest& 
   SOMETIMES(request.last.term < own.term && request.last.index > own.index,
             "candidate.longer_log_of_older_term");
   const Configuration* const active = replica.ActiveConfiguration().second;
-  if (IsLogBehind(request.last, own) && (active == nullptr || !Votes(*active, replica.node.id)))
+  if (IsLogBehind(request.last, own) && (active == nullptr || !HasVoteIn(*active, replica.node.id)))
     asked_by_shorter_log_[replica] = true;
 }
 
@@ -59,7 +59,7 @@ void LeaderCheck::CheckCampaign(const GhostReplica& replica, const GroupView& vi
   const auto* settled = at > view.commit ? replica.ConfigurationAt(Before(at)).second : last;
   if (last == nullptr || settled == nullptr) return;
   replica.Expect(Check::kRoles,
-                 Votes(*last, id) || Votes(*settled, id) || asked_by_shorter_log_[replica],
+                 HasVoteIn(*last, id) || HasVoteIn(*settled, id) || asked_by_shorter_log_[replica],
                  "campaigns without being a voter");
 }
 
