@@ -507,18 +507,19 @@ void Raft::InstallState(StepContext& context) {
 }
 
 void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& switched) {
-  if (incoming_ && incoming_->generation == switched.generation && incoming_->is_discarded) {
+  // A group that was just born opens its state machine this way, too. A snapshot may be arriving meanwhile.
+  if (!incoming_ || incoming_->generation != switched.generation) {
+    if (!switched.ok && state_fault_ != StateFault::kLost)
+      context.out.events.fatal = StopReason::kDataLoss;
+    return;
+  }
+  if (incoming_->is_discarded) {
     applied_ = std::exchange(incoming_, std::nullopt)->name.entry;
     applying_ = applied_.index;
     return;
   }
-  if (!switched.ok && (incoming_ || state_fault_ != StateFault::kLost)) {
-    context.out.events.fatal = StopReason::kDataLoss;
-    return;
-  }
-  // A group that was just born opens its state machine this way, too.
-  if (!incoming_ || incoming_->generation != switched.generation) return;
-  if (switched.applied != incoming_->name.entry || switched.mode != incoming_->mode) {
+  if (!switched.ok || switched.applied != incoming_->name.entry ||
+      switched.mode != incoming_->mode) {
     context.out.events.fatal = StopReason::kDataLoss;
     return;
   }
