@@ -1,11 +1,13 @@
 #include "engine/base/bytes.h"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
 
 #ifdef __x86_64__
 #include <nmmintrin.h>
+#include <wmmintrin.h>
 #endif
 
 #include "engine/base/buffer_encoder.h"
@@ -28,7 +30,7 @@ std::uint32_t LoadLittle32(const char* at) {
 }
 
 // Loads that may overlap replace a loop, whose length the processor cannot predict. Requires: width <= 8.
-std::uint64_t LoadLittle(const char* at, std::size_t width) {
+[[gnu::always_inline]] inline std::uint64_t LoadLittle(const char* at, std::size_t width) {
   if (width >= 4)
     return LoadLittle32(at) | (std::uint64_t{LoadLittle32(at + width - 4)} << (8 * (width - 4)));
   if (width == 0) return 0;
@@ -82,62 +84,49 @@ constexpr std::array<std::array<std::uint32_t, 256>, 8> MakeCrcTables() {
 constexpr auto kCrcTables = MakeCrcTables();
 
 #ifdef __x86_64__
-// The product of two polynomials modulo that of the CRC. The highest bit is the coefficient of x^0.
-constexpr std::uint32_t MultiplyCrcs(std::uint32_t a, std::uint32_t b) {
-  std::uint32_t product = 0;
-  for (; a != 0; a <<= 1) {
-    if ((a >> 31) != 0) product ^= b;
-    b = (b >> 1) ^ ((b & 1u) != 0 ? 0x82f63b78u : 0u);
-  }
-  return product;
-}
+// The CRC instruction takes three cycles, but an independent one can start in each. So the input is cut into three *lanes*.
+constexpr std::size_t kMinLaneWords = 4;
+constexpr std::size_t kMaxLaneWords = 128;
 
-constexpr std::size_t kCrcLaneBytes = 512;
-// Multiplying by this has the effect of a lane of zeros.
-constexpr std::uint32_t kCrcLaneShift = [] {
-  std::uint32_t power = std::uint32_t{1} << (31 - 8);  // x^8, for one byte
-  for (std::size_t bytes = 1; bytes < kCrcLaneBytes; bytes *= 2) power = MultiplyCrcs(power, power);
-  return power;
+// x^(64n - 33) modulo the polynomial of the CRC, for n words. The highest bit is the coefficient of x^0.
+constexpr auto kCrcShifts = [] {
+  std::array<std::uint32_t, 2 * kMaxLaneWords + 1> shifts{};
+  std::uint32_t power = 1;  // x^31
+  for (std::size_t words = 1; words < shifts.size(); ++words) {
+    shifts[words] = power;
+    for (int bit = 0; bit < 64; ++bit)
+      power = (power >> 1) ^ ((power & 1u) != 0 ? 0x82f63b78u : 0u);
+  }
+  return shifts;
 }();
 
-// That product, for each byte of a CRC.
-constexpr auto kCrcShiftTables = [] {
-  std::array<std::array<std::uint32_t, 256>, 4> tables{};
-  for (std::uint32_t i = 0; i < 4 * 256; ++i)
-    tables[i / 256][i % 256] = MultiplyCrcs(kCrcLaneShift, (i % 256) << (i / 256 * 8));
-  return tables;
-}();
-
-std::uint32_t ShiftByLane(std::uint64_t crc) {
-  return kCrcShiftTables[0][crc & 0xffu] ^ kCrcShiftTables[1][(crc >> 8) & 0xffu] ^
-         kCrcShiftTables[2][(crc >> 16) & 0xffu] ^ kCrcShiftTables[3][(crc >> 24) & 0xffu];
+// A word whose CRC is `crc` followed by so many words of zeros. The multiplication and the CRC add the missing x^33.
+__attribute__((target("pclmul"))) std::uint64_t ShiftCrc(std::uint64_t crc, std::size_t words) {
+  const __m128i product = _mm_clmulepi64_si128(_mm_cvtsi64_si128(static_cast<std::int64_t>(crc)),
+                                               _mm_cvtsi64_si128(kCrcShifts[words]), 0);
+  return static_cast<std::uint64_t>(_mm_cvtsi128_si64(product));
 }
 
-// Of three lanes. The instruction takes three cycles, but an independent one can start in each.
-__attribute__((target("sse4.2"))) std::uint32_t CrcOfLanes(const char* at, std::uint64_t first) {
-  std::uint64_t second = 0;
-  std::uint64_t third = 0;
-#pragma GCC unroll 8
-  for (std::size_t i = 0; i < kCrcLaneBytes; i += 8) {
-    first = _mm_crc32_u64(first, LoadLittle(at + i));
-    second = _mm_crc32_u64(second, LoadLittle(at + kCrcLaneBytes + i));
-    third = _mm_crc32_u64(third, LoadLittle(at + 2 * kCrcLaneBytes + i));
-  }
-  second ^= ShiftByLane(first);
-  third ^= ShiftByLane(second);
-  return static_cast<std::uint32_t>(third);
-}
-
-// Processors since 2008 have an instruction for this very polynomial: a tenth of the tables' time.
-__attribute__((target("sse4.2"))) std::uint32_t CrcByProcessor(std::string_view bytes,
-                                                               std::uint32_t crc) {
+// Processors since 2010 have these instructions: a tenth of the tables' time.
+__attribute__((target("sse4.2,pclmul"))) std::uint32_t CrcByProcessor(std::string_view bytes,
+                                                                      std::uint32_t crc) {
   std::uint64_t wide = ~crc;
-  for (; bytes.size() >= 3 * kCrcLaneBytes; bytes.remove_prefix(3 * kCrcLaneBytes))
-    wide = CrcOfLanes(bytes.data(), wide);
-  for (; bytes.size() >= 64; bytes.remove_prefix(64)) {
-#pragma GCC unroll 8
-    for (std::size_t i = 0; i < 64; i += 8)
-      wide = _mm_crc32_u64(wide, LoadLittle(bytes.data() + i));
+  while (bytes.size() >= 24 * kMinLaneWords) {
+    const std::size_t words = std::min(bytes.size() / 24, kMaxLaneWords);
+    const std::size_t lane = 8 * words;
+    std::uint64_t second = 0;
+    std::uint64_t third = 0;
+    const char* at = bytes.data();
+#pragma GCC unroll 2
+    for (const char* const last = at + lane - 8; at < last; at += 8) {
+      wide = _mm_crc32_u64(wide, LoadLittle(at));
+      second = _mm_crc32_u64(second, LoadLittle(at + lane));
+      third = _mm_crc32_u64(third, LoadLittle(at + 2 * lane));
+    }
+    const std::uint64_t shifted = ShiftCrc(_mm_crc32_u64(wide, LoadLittle(at)), 2 * words) ^
+                                  ShiftCrc(_mm_crc32_u64(second, LoadLittle(at + lane)), words);
+    wide = _mm_crc32_u64(third, LoadLittle(at + 2 * lane) ^ shifted);
+    bytes.remove_prefix(3 * lane);
   }
   while (bytes.size() >= 8) {
     wide = _mm_crc32_u64(wide, LoadLittle(bytes.data()));
@@ -178,7 +167,8 @@ Digest Chain(Digest before, std::uint64_t next) {
 
 std::uint32_t Crc32c(std::string_view bytes, std::uint32_t crc) {
 #ifdef __x86_64__
-  static const bool processor_can = __builtin_cpu_supports("sse4.2") != 0;
+  static const bool processor_can =
+      __builtin_cpu_supports("sse4.2") != 0 && __builtin_cpu_supports("pclmul") != 0;
   if (processor_can) return CrcByProcessor(bytes, crc);
 #endif
   return Crc32cByTables(bytes, crc);

@@ -54,7 +54,7 @@ class Encoder {
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes) : rest_(bytes) {}
-  std::uint8_t U8() {
+  [[gnu::always_inline]] std::uint8_t U8() {
     if (rest_.empty()) {
       ok_ = false;
       return 0;
@@ -83,7 +83,8 @@ class Decoder {
     rest_.remove_prefix(size);
     return raw;
   }
-  std::string_view Rest() { return Raw(rest_.size()); }  // everything that is left
+  // Everything that is left.
+  [[gnu::always_inline]] std::string_view Rest() { return Raw(rest_.size()); }
   // A count of things that take at least `least_bytes` each: fails if so many cannot be left.
   [[gnu::always_inline]] std::uint64_t CountOf(std::size_t least_bytes) {
     const std::uint64_t count = Varint();
@@ -108,7 +109,7 @@ class Decoder {
   std::uint64_t Fixed(std::size_t width);
   // Static, and its callers are inlined, so that a decoder can stay in registers.
   static Number LongVarint(std::string_view bytes);
-  std::uint8_t TakeByte() {
+  [[gnu::always_inline]] std::uint8_t TakeByte() {
     const auto byte = static_cast<std::uint8_t>(rest_.front());
     rest_.remove_prefix(1);
     return byte;

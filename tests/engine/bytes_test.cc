@@ -45,8 +45,7 @@ TEST(Crc32c, GoesOnWhereItStopped) {
 TEST(Crc32c, OfLongTextsIsThatOfTheTables) {
   std::string bytes;
   for (std::size_t i = 0; i < 40'000; ++i) bytes.push_back(static_cast<char>(i * i / 7));
-  for (const std::size_t size :
-       {63U, 64U, 65U, 333U, 1'535U, 1'536U, 4'100U, 12'287U, 12'288U, 12'289U, 24'576U, 39'999U}) {
+  for (std::size_t size = 0; size < bytes.size(); size += size < 6'300 ? 1 : 997) {
     const std::string_view text = std::string_view(bytes).substr(1, size);
     EXPECT_EQ(Crc32c(text, 77), Crc32cByTables(text, 77)) << size;
   }
