@@ -33,10 +33,10 @@ bool IsStripped(const EventualWrite& write, std::string_view stripped) {
 bool IsDeleteRow(const RowView& row) { return row.tombstone() && !row.is_stub(); }
 
 // Without `seen`, a write after a collected tombstone cannot be told from one that missed the delete.
-bool IsConflict(const RowView& loser, const RowView& winner) {
+bool IsConflict(const RowView& loser, const RowView& winner, std::uint64_t missed_horizon = 0) {
   if (loser.version == Version{} || loser.version == winner.version) return false;
   if (IsDeleteRow(loser) && (IsDeleteRow(winner) || winner.seen.empty())) return false;
-  return !HasSeen({winner.version, winner.replaced, winner.seen}, loser.version);
+  return !HasSeen({winner.version, winner.replaced, winner.seen}, loser.version, missed_horizon);
 }
 
 void AddConflict(std::string_view key, const RowView& loser, const RowView& winner,
@@ -127,7 +127,7 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
       ++counts.lost;
       NoteLostRefresh(rank, write.seen, there, lost);
       SOMETIMES(write.is_refresh && !slot.present(), "era.refresh_lost_to_delete");
-      if (write.is_refresh || !IsConflict(row, slot.header())) continue;
+      if (write.is_refresh || !IsConflict(row, slot.header(), lost.horizon)) continue;
       ++counts.conflicts;
       AddConflict(write.key, row, slot.header(), lost);
     }

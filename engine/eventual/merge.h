@@ -29,6 +29,9 @@ struct MergeCounts {
 
 struct FoundConflicts {
   bool keeps_values = false;
+  // Of the collections that this replica has applied, if it merges the entries for the first time; else 0. Only a restored node
+  // has writes from before it.
+  std::uint64_t horizon = 0;
   std::vector<Conflict> records = {};
   Stamp lost_refresh = {};  // as in `Coverage`
   bool has_seen = false;    // one of the writes has `seen`, so the cluster is at version 6

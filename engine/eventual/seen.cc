@@ -37,12 +37,13 @@ std::string SeenOfRefresh(const Ancestry& row, std::uint32_t era, std::uint64_t 
 
 std::uint64_t HorizonOf(std::string_view seen) { return seen.empty() ? 0 : Decoder(seen).Varint(); }
 
-bool HasSeen(const Ancestry& write, const Version& earlier) {
+bool HasSeen(const Ancestry& write, const Version& earlier, std::uint64_t missed_horizon) {
   if (earlier.era != write.version.era || earlier.origin == write.version.origin) return true;
   if (write.seen.empty()) return earlier <= write.replaced;
   if (earlier.origin == write.replaced.origin && earlier <= write.replaced) return true;
   Decoder in(write.seen);
-  if (earlier.ord <= in.Varint()) return true;
+  const std::uint64_t horizon = in.Varint();
+  if (earlier.ord <= horizon && horizon > missed_horizon) return true;
   while (in.ok() && in.left() > 0) {
     const std::uint64_t origin = in.Varint();
     const std::uint64_t stamp = in.Varint();

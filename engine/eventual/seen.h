@@ -27,6 +27,7 @@ std::string SeenOfRefresh(const Ancestry& row, std::uint32_t era, std::uint64_t 
 // 0 if it is empty.
 std::uint64_t HorizonOf(std::string_view seen);
 // Requires: `earlier` is less than the write's version.
-bool HasSeen(const Ancestry& write, const Version& earlier);
+// `missed_horizon`: the collections up to this timestamp ran before `earlier` arrived, so they have not removed it.
+bool HasSeen(const Ancestry& write, const Version& earlier, std::uint64_t missed_horizon = 0);
 
 }  // namespace quorate

@@ -46,7 +46,7 @@ absl::Status AddConflictRows(const MapPort& map, const MapSpace& space, const Kv
                              std::map<std::string, std::string>& rows) {
   std::uint64_t bytes = 0;
   const auto add = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
-    bytes += row.key.size() + row.value.size();
+    if (!row.key.empty()) bytes += row.key.size() + row.value.size();  // the totals do not count
     rows.emplace_hint(rows.end(), std::move(row.key), std::move(row.value));
     return bytes < 2 * limits.max_conflict_bytes ? ScanStep::kGoOn : ScanStep::kStop;
   };

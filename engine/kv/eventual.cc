@@ -193,7 +193,8 @@ absl::Status StateMachine::Merge(std::uint32_t era, WriterId origin, OriginSeq f
   RowOverlay rows(*map_, space_);
   history::Recorder recorder(rows, meta, feed, limits_);
   std::vector<EventualWrites> decoded(entries.size());  // the overlay points into them
-  FoundConflicts conflicts{.keeps_values = limits_.lost_kept_ms > 0};
+  FoundConflicts conflicts{.keeps_values = limits_.lost_kept_ms > 0,
+                           .horizon = is_redo ? 0 : meta.cleanup.horizon};
   for (std::size_t i = 0; i < entries.size(); ++i) {
     if (!DecodeWrites(entries[i].payload.bytes(), decoded[i]))
       return absl::DataLossError("a stored entry of an origin is none");

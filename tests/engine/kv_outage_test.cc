@@ -230,6 +230,36 @@ TEST(Conflicts, TheLatestAreKeptAlsoInANewState) {
   EXPECT_EQ(latest.records.back().loser.version, VersionAt(1, 10'007));
 }
 
+// The totals repeat two keys.
+TEST(Conflicts, RecordsWithLongKeysAreKeptInANewState) {
+  Member member(1000);
+  member.limits.max_conflict_bytes = 440;
+  member.Open(kTestSpace);
+  std::uint64_t ms = 0;
+  for (const std::string& key : {std::string("c"), std::string(300, 'a')}) {
+    member.Write(VersionAt(2, 100 + ++ms), Put{key, "winner"});
+    member.Merge(Blind(VersionAt(1, 10 - ms), Put{key, "v"}));
+  }
+  const ConflictReport before = member.Conflicts();
+  ASSERT_EQ(before.members.at(0).kept, 2U);
+  const MapSpace next{kTestSpace.group, Next(kTestSpace.generation)};
+  ASSERT_TRUE(ConflictLog::Copy(member.map, kTestSpace, next, member.limits).ok());
+  member.Open(next);
+  EXPECT_EQ(member.Conflicts().members.at(0).kept, 2U);
+}
+
+// Only a restored node has such a write. The collection has not removed it, so the winner has not seen it.
+TEST(Conflicts, AWriteFromBeforeTheLastCollectionIsListed) {
+  Member member;
+  member.Write(VersionAt(1, 10), Put{"other", "v"});
+  member.CollectUpTo(50);
+  member.Write(VersionAt(1, 60), Put{"k", "winner"});
+  member.Merge(Blind(VersionAt(3, 40), Put{"k", "restored"}));
+  EXPECT_EQ(member.Value(), "winner");
+  ASSERT_EQ(member.Conflicts().records.size(), 1U);
+  EXPECT_EQ(member.Conflicts().records.front().loser.version, VersionAt(3, 40));
+}
+
 TEST(Conflicts, ValuesAreLimitedInBytesAndTime) {
   Member member(1000);
   Lose(member, 1, 20, std::string(1'000'000, 'v'));
