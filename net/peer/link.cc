@@ -208,7 +208,6 @@ void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
   peer_has_cluster_id_ |= hello.cluster_id != ClusterId();
   Accept(now, hello, out);
   WatchForOriginal(now, hello);
-  has_checked_disk_ |= hello.seen && hello.seen->boot == conn_.boot;
   const bool knows_mine = enabled_ && hello.seen == conn_;  // before that, nobody can: a forgery
   if (knows_mine && !up_) GoUp(out);
   // An answer is never answered while up, so hellos die out. One that shows an older attempt of mine is a
@@ -225,9 +224,9 @@ void Link::OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out) {
     out.emplace_back(FrameRejected{peer_, RejectReason::kOtherNode});
     return;
   }
-  // The hello that was lost or overtaken may have been the one that shows an old disk.
-  const bool awaits_hello = !up_ && !has_checked_disk_ &&
-                            (protocol_ >= kProtocolWithWatermarks || batch.synced != PersistSeq());
+  // The hello that was lost or overtaken may have been the one that shows an old disk or a resumed machine.
+  const bool awaits_hello =
+      !up_ && (protocol_ >= kProtocolWithWatermarks || batch.synced != PersistSeq());
   if (!enabled_ || batch.to_conn != conn_ || batch.from_conn != peer_conn_ || awaits_hello) {
     out.emplace_back(FrameRejected{peer_, RejectReason::kOtherSession});
     if (!up_)

@@ -20,7 +20,8 @@
 // Old disks, from protocol 7: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
 //   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
 //   it meanwhile, but keeps that watermark until a batch of the new boot arrives. A greater count of *this* boot than was sent
-//   means that the machine was resumed from a snapshot of its memory, which no recovery covers (kOwnPast).
+//   means that the machine was resumed from a snapshot of its memory, which no recovery covers (kOwnPast). Only hellos show
+//   these, so a batch brings no link up.
 // Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
 //   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
 //   lags then repeats it in the newer protocol.
@@ -163,8 +164,6 @@ class Link {
   std::vector<Watermark> past_boots_;
   PersistSeq announced_;  // the greatest count that a batch to the peer has carried
   bool has_recorded_old_disk_ = false;
-  bool has_checked_disk_ =
-      false;  // against a hello that the peer sent after it had accepted this boot
   int hellos_for_original_ = 0;  // in a row
   MonoTime first_hello_for_original_;
   bool is_displaced_ = false;

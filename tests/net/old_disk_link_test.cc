@@ -129,6 +129,19 @@ TEST_F(OldDiskLink, AResumedMachineStopsExactlyIfThePeerHasHeardMoreThanItHasSen
   }
 }
 
+TEST_F(OldDiskLink, ABatchDoesNotLinkAResumedMachine) {
+  const LinkTable snapshot = node_;
+  Announce(8);
+  node_ = snapshot;
+  LinkOutputs lost;
+  node_.Reset(kStart, kPeer, lost);
+  peer_.OnFrame(kStart, node_.link(kPeer)->Hello(), lost);
+  node_.OnFrame(kStart, peer_.Pack({kNode, peer_.link(kNode)->session(), {}}).value(), lost);
+  EXPECT_FALSE(node_.link(kPeer)->up());
+  node_.OnFrame(kStart, peer_.link(kNode)->Hello(), lost);
+  EXPECT_TRUE(node_.is_disk_outdated());
+}
+
 TEST_F(OldDiskLink, WatermarksAreStoredOnceASecondAndWhenTheLinkBreaks) {
   EXPECT_EQ(peer_.TakeLives(kStart).value().at(kNode).heard, At(20, 7));
   Announce(8);
