@@ -229,6 +229,7 @@ sim_batches = {
     'machine/program_monitor.cc',
     'machine/real_backends.cc',
     'machine/resp_adapter.cc',
+    'machine/resumed_node.cc',
     'machine/sim_disk.cc',
     'machine/sim_files.cc',
     'machine/step_observer.cc',

@@ -94,7 +94,7 @@ class Injector::Handlers {
   bool Begin(const CrashAction& action) {
     if (action.lose != Loss::kNothing) machine().LoseInCrash(action.lose);
     if (!machine().running()) {
-      const bool needs_image = action.lose == Loss::kImage || action.lose == Loss::kOrigins;
+      const bool needs_image = RestoresImage(action.lose) || action.lose == Loss::kOrigins;
       return needs_image ? disk_faults().has_image() : action.lose != Loss::kNothing;
     }
     if (action.keep) machine().KeepInCrash(*action.keep);
@@ -158,7 +158,7 @@ class Injector::Handlers {
     return disk_faults().Damage(action.store, salt, machine().replica());
   }
   void End(const DamageAction&) { machine().StartScrub(); }
-  void Begin(const ImageAction&) { disk_faults().TakeImage(machine().replica()); }
+  void Begin(const ImageAction&) { machine().TakeImage(); }
 
   // ---- requests
   bool Begin(const TransferAction& action) {

@@ -71,7 +71,7 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
 
 void DiskFaults::Lose(Loss loss) {
   if (loss == Loss::kNothing) return;
-  if (loss == Loss::kImage) return RestoreWholeDisk();
+  if (RestoresImage(loss)) return RestoreWholeDisk();
   if (loss == Loss::kOrigins) return RestoreOnlyOrigins();
   if (loss == Loss::kRow || loss == Loss::kStrongRow) return Diverge(loss);
   shared_.data_loss.Judge(id_, "process.wipe", [&] { LoseStores(loss); });

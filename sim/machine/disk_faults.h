@@ -49,6 +49,8 @@ class DiskFaults {
 
   DiskDamage& damage() { return damage_; }
   bool has_image() const { return image_.has_value(); }
+  // Whether the loss of everything since the image would take effect.
+  bool MayRestore() const;
   bool was_restored() const { return last_forgotten_boot_ != BootNumber(); }
   // The node has found fatal damage, and will not run again.
   bool is_fatal() const { return is_fatal_; }
@@ -64,7 +66,6 @@ class DiskFaults {
   bool HasLostOnly(Loss loss) const { return !is_fatal_ && lost_ == loss; }
   bool Is(Hurt how) const { return shared_.budget.Is(endpoint_, how); }
   void LoseStores(Loss loss);
-  bool MayRestore() const;
   void RestoreWholeDisk();
   void RestoreOnlyOrigins();
   bool HasRecovered(const Replica& replica) const;

@@ -6,6 +6,7 @@
 #include "sim/machine/boot_options.h"
 #include "sim/machine/foreign_hello.h"
 #include "sim/machine/node_process.h"
+#include "sim/machine/resumed_node.h"
 
 namespace quorate::sim {
 
@@ -75,6 +76,7 @@ std::optional<Machine::Stores> Machine::Recover() {
 void Machine::Boot() {
   if (running() || damaged()) return;
   stays_down_ = has_stopped_ = false;
+  resumed_.reset();
   // A real node tries again until its stores can be read.
   if (disk().FailsReads({})) return hardware_.Push(EventKind::kRestart, disk().ReadsFailUntil());
   if (++hardware_.boots > 1) disk().MaybeCorruptAtRest();
@@ -124,8 +126,23 @@ void Machine::CrashInTurn(std::uint32_t call, std::optional<std::int64_t> restar
 }
 
 void Machine::LoseInCrash(Loss loss) {
-  if (!running()) return disk_faults().Lose(loss);
+  if (!running()) return Lose(loss);
   next_crash_.loss = loss;
+}
+
+void Machine::Lose(Loss loss) {
+  const bool resumes = loss == Loss::kMemory && memory_image_ && disk_faults().MayRestore();
+  disk_faults().Lose(loss);
+  resumed_ = resumes ? std::make_unique<ResumedNode>(*memory_image_) : nullptr;
+  if (resumed_) resumed_->Start();
+}
+
+void Machine::TakeImage() {
+  disk_faults().TakeImage(replica());
+  // Below cluster version 7, peers do not count a node's writes.
+  const bool may_resume = serving() && replica()->cluster_version() >= kClusterVersion7;
+  memory_image_ =
+      may_resume ? std::make_unique<ResumedNode>(hardware_, process_->links()) : nullptr;
 }
 
 void Machine::CallOffCrash() {
@@ -142,7 +159,7 @@ void Machine::FinishCrash() {
   shared_.Watch([&](Invariants& watch) { watch.OnCrash(id_, surviving); });
   adapter().ResetAll();
   process_.reset();
-  disk_faults().Lose(crash.loss);
+  Lose(crash.loss);
   if (!damaged()) shared_.budget.Set(shared_.EndpointOf(id_), Hurt::kDown);
   Resume(kAllFaults);  // the parked events find no process
   if (crash.restart_after && !damaged())
@@ -265,6 +282,11 @@ void Machine::OnFrame(std::uint32_t slot) {
   const std::string told = shared_.trace.textual() ? hardware_.wire.TellFrame(slot) : std::string();
   const FrameLabel label = hardware_.wire.LabelOf(slot);
   std::optional<Frame> frame = hardware_.wire.TakeFrame(slot);
+  if (frame && resumed_) {
+    if (shared_.trace.textual()) TraceNode(shared_, id_, "(resumed) <- " + told);
+    if (!resumed_->Receive(*std::move(frame), label)) resumed_.reset();
+    return;
+  }
   if (!frame || !running()) {
     if (shared_.trace.textual()) shared_.trace.Say("lost " + told);
     return;

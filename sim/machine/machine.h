@@ -19,6 +19,7 @@ namespace quorate::sim {
 
 class Adapter;
 class NodeProcess;
+class ResumedNode;
 
 // The clocks and the pace of a node, from the script or else from the seed.
 ScriptedNode SettingsOfNode(const RunConfig& config, std::uint64_t seed, NodeId id);
@@ -43,6 +44,8 @@ class Machine {
   void KeepInCrash(const Kept& kept) { next_crash_.keep = kept; }
   void LoseInCrash(Loss loss);
   void CallOffCrash();
+  // Of the disk and the memory, for a later crash to return to.
+  void TakeImage();
 
   // Each of these conditions lasts until all faults that cause it have ended.
   void Pause(FaultId fault);
@@ -111,6 +114,7 @@ class Machine {
   template <class Call>
   void Run(const Call& call);
   void FinishCrash();
+  void Lose(Loss loss);
   void OnStopped();
   void OnFrame(std::uint32_t slot);
   void OnRequest(std::uint32_t slot);
@@ -120,6 +124,8 @@ class Machine {
   const NodeId id_;
   Hardware hardware_;
   std::unique_ptr<NodeProcess> process_;
+  std::unique_ptr<const ResumedNode> memory_image_;
+  std::unique_ptr<ResumedNode> resumed_;  // only while no process runs
   PlannedCrash next_crash_;
   bool stays_down_ = false;
   bool has_stopped_ = false;

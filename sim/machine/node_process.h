@@ -40,6 +40,7 @@ class NodeProcess final : private WirePort {
   void MaybeCrashSoon(std::int64_t eighths);
 
   const Host& host() const { return host_; }
+  const LinkTable& links() const { return links_; }
   const SimLog& log() const { return log_; }
   Adapter& adapter() { return adapter_; }
   Breaker& breaker() { return breaker_; }

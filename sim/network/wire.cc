@@ -129,12 +129,17 @@ std::optional<Wire::Flight<Body>> Wire::Take(Slab<Flight<Body>>& slab, std::uint
 }
 
 void Wire::Send(Frame frame) {
+  const FrameLabel label = shared_.invariants.LabelOf(SenderOf(frame), ReceiverOf(frame));
+  Send(std::move(frame), label);
+}
+
+void Wire::Send(Frame frame, const FrameLabel& label) {
   if (observer_) observer_(frame);
   Flight<Frame> flight;
   flight.from = shared_.EndpointOf(SenderOf(frame));
   flight.to = shared_.EndpointOf(ReceiverOf(frame));
   flight.bytes = static_cast<std::uint32_t>(ApproximateBytes(frame));
-  flight.label = shared_.invariants.LabelOf(SenderOf(frame), ReceiverOf(frame));
+  flight.label = label;
   flight.body = std::move(frame);
   Event event;
   event.kind = EventKind::kFrame;

@@ -40,6 +40,8 @@ class Wire {
   // It applies to frames as they arrive, until it ends or their link is healed.
   void AddFilter(MessageFilter filter) { filters_.push_back(std::move(filter)); }
   void Send(Frame frame);
+  // For a sender that the checkers do not follow.
+  void Send(Frame frame, const FrameLabel& label);
   void Send(ClientCall call);
   void Send(ClientAnswer answer);
 

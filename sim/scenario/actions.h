@@ -75,10 +75,13 @@ enum class Loss : std::uint8_t {
   kOldMap,     // what the state store has received since the last boot
   kStrongRow,  // a strong namespace gets a stray row
   kOrigins,    // what eventual namespaces received after the last image (sim/machine/old_origins.h)
+  kMemory,  // as kImage, and until the restart the machine resumes with its memory (sim/machine/resumed_node.h)
 };
 constexpr auto JsonWords(Loss) {
-  return std::array{"", "log", "map", "all", "to_image", "row", "old_map", "strong_row", "origins"};
+  return std::array{"",    "log",     "map",        "all",     "to_image",
+                    "row", "old_map", "strong_row", "origins", "to_memory_image"};
 }
+constexpr bool RestoresImage(Loss loss) { return loss == Loss::kImage || loss == Loss::kMemory; }
 
 enum class StorePart : std::uint8_t { kLog, kMap };
 constexpr auto JsonWords(StorePart) { return std::array{"log", "map"}; }
@@ -187,7 +190,8 @@ struct CrashAction {
       "(from 0) of its next event-loop iteration. `keep` gives the unsynced batches that survive. "
       "`lose` names the part of the disk that is lost; `row` instead changes a row of an eventual "
       "namespace without a checksum error, and `origins` takes the eventual namespaces back to "
-      "the last `image`."};
+      "the last `image`. `to_image` takes the whole disk back to it, and `to_memory_image` also "
+      "resumes the machine's peer links until the restart."};
   NodeRef node;
   std::optional<std::uint32_t> call{};  // if there are fewer calls: at the end of the iteration
   std::optional<Kept> keep{};           // nullopt: disk.crash_unsynced decides
@@ -409,7 +413,7 @@ struct DamageAction {
 
 struct ImageAction {
   static constexpr ActionTraits kTraits{"image", "process.image", FaultClass::kNone, Ends::kAtOnce,
-                                        "Takes an image of a disk's durable data."};
+                                        "Takes an image of a node's durable data and memory."};
   NodeRef node;
   static void Fields(auto& self, auto&& field) { field("node", self.node, kRequired); }
   bool operator==(const ImageAction&) const = default;

@@ -90,6 +90,13 @@ void RunTwoClones(AimedRunDraft& run) {
   }
 }
 
+// Until it is rebooted, the subject has the memory of the image too.
+void ResumeFromMemory(AimedRunDraft& run) {
+  const std::int64_t span_ns = run.timeout_ns / run.dice.LogBetween(1, 8);
+  run.Do(CrashAction{.node = run.subject, .lose = Loss::kMemory}, span_ns);
+  run.now_ns += span_ns;
+}
+
 // The subject votes, and forgets that while the election may still be open.
 void RestoreAfterVote(AimedRunDraft& run) {
   const NodeId candidate = run.VoterAfter(run.VoterAfter(run.subject));
@@ -151,7 +158,7 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
   if (pattern == 4) RestoreWithoutLeader(run);
   if (pattern == 5) {
     AddHandicaps(run);
-    RestartBriefly(run, run.subject, Loss::kImage);
+    run.dice.OneIn(2) ? ResumeFromMemory(run) : RestartBriefly(run, run.subject, Loss::kImage);
   }
   if (pattern == 6) RunTwoClones(run);
   // The steps begin with the restore.

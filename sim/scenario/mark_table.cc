@@ -325,6 +325,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"old_disk.recovered", "a restored node ended its recovery in all groups"},
       {"old_disk.recovering_node_elected", "all voters elected a recovering node"},
       {"old_disk.restored", "a node's whole disk was restored, and all checks stayed on"},
+      {"old_disk.resumed_node_stopped",
+       "a machine that was resumed with its memory noticed that, and stopped"},
       {"old_disk.vote_forgotten", "a restore took a vote that the node had sent"},
       {"partition.leader", "a leader was partitioned from all other nodes"},
       {"partition.one_way_leader", "a leader was partitioned in one direction only"},

@@ -133,7 +133,7 @@ bool IsOverBudget(const Action& action) {
   const CrashAction* const crash = std::get_if<CrashAction>(&action);
   return std::holds_alternative<OldImageAction>(action) ||
          std::holds_alternative<LyingSyncAction>(action) ||
-         (crash != nullptr && crash->lose == Loss::kImage);
+         (crash != nullptr && RestoresImage(crash->lose));
 }
 
 std::string ScheduleSchema() {
