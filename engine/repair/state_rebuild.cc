@@ -4,6 +4,7 @@
 
 #include "engine/base/match.h"
 #include "engine/late/late_logs.h"
+#include "engine/replica/absence.h"
 #include "engine/replica/digest_tally.h"
 #include "engine/rows/meta_rows.h"
 
@@ -339,16 +340,23 @@ void StateRebuild::SurveyNext(const Logs& logs) {
 
 void StateRebuild::BeginTarget(const Logs& logs) {
   Round& round = *round_;
-  // An earlier state is left to its owner, which can take this node's as its target.
+  // An earlier state that is lost too is left to its owner, which can take this node's as its target.
   const auto is_reachable = [&](const Target& target) {
-    return raft(logs).log().Holds(target.position.applied) &&
-           (!round.at || IsAtOrAfter(target.position, *round.at));
+    const Raft& own = raft(logs);
+    const EraSlot* const slot = logs.eras().Find({round.group, target.position.mode.era});
+    const bool has_entries =
+        slot == nullptr || slot->era.logs().have().Covers(target.position.merged) ||
+        absence::MayFetchForRebuild(own.mode(), own.self(), target.owner, target.position);
+    const bool is_intact =
+        target.status == StateStatus::kInUse && LogsContinue(logs, own, target.position);
+    return own.log().Holds(target.position.applied) && has_entries &&
+           (!round.at || IsAtOrAfter(target.position, *round.at) || is_intact);
   };
   while (!round.targets.empty() && !is_reachable(round.targets.front())) round.targets.pop_front();
   if (round.targets.empty()) return round.merge ? FailRound(logs) : BeginMerge(logs);
-  if (!round.at) return BeginFill(logs);
-  round.phase = Phase::kAdvance;
   const StatePosition& target = round.targets.front().position;
+  if (!round.at || !IsAtOrAfter(target, *round.at)) return BeginFill(logs);
+  round.phase = Phase::kAdvance;
   EraSlot* const slot = logs.eras().Find({round.group, target.mode.era});
   // What has not arrived yet serves the next round.
   if (slot != nullptr && !raft(logs).incoming() && !slot->era.logs().have().Covers(target.merged))

@@ -44,6 +44,14 @@ bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& e
   return incoming.from != raft.self() && IsFencedParticipant(incoming.mode, incoming.from);
 }
 
+// A participant's entries will be in the cut.
+bool MayFetchForRebuild(const ModeState& mode, NodeId self, NodeId owner,
+                        const StatePosition& target) {
+  const bool has_switch_ended =
+      target.applied.index > mode.fence && target.mode.fence != mode.fence;
+  return !IsFencedParticipant(mode, self) || IsFencedParticipant(mode, owner) || has_switch_ended;
+}
+
 // A fork with an absentee must not block the switch. A participant that awaits a snapshot may get it from an absentee after an abort.
 bool IsIgnored(const Raft& raft, NodeId from, const EraGossip& gossip) {
   const ModeState& mode = raft.mode();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/mode/switch.h"
+#include "engine/rebuild_step.h"
 #include "engine/replica/context.h"
 #include "engine/replica/era_slot.h"
 
@@ -19,6 +20,9 @@ std::vector<OriginEnd> EndsOf(const Era& era);
 bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete);
 // Whether this replica may fetch the entries that its incoming snapshot covers. Requires: there is one.
 bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era);
+// The same for a member's state that a rebuild takes as its target. `mode`: that of this replica.
+bool MayFetchForRebuild(const ModeState& mode, NodeId self, NodeId owner,
+                        const StatePosition& target);
 // Whether the message is an absentee's, and must not reach the fenced era.
 bool IsIgnored(const Raft& raft, NodeId from, const EraGossip& gossip);
 // Tells a sender that was left out that its era has ended, or acts on that notice.

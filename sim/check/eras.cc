@@ -89,6 +89,14 @@ void Eras::OnStateSent(NodeId node, EraId era, const VersionVector& merged) {
   fences_.OnStateSent(era.group, era.era, Expand(era, merged));
 }
 
+// The receiver may fetch what that state has merged, unless it is an absentee's.
+void Eras::OnRowsSent(NodeId node, GroupId group) {
+  for (const auto& [era, durable] : nodes_[node].durable) {
+    if (era.group == group && IsKnown(era) && !IsAbsent(node, era))
+      fences_.OnStateSent(group, era.era, durable);
+  }
+}
+
 void Eras::OnCut(GroupId number, std::string_view payload) {
   const std::optional<SwitchStep> step = DecodeSwitchStep(payload);
   const EraId* latest = Latest(number);
@@ -336,6 +344,11 @@ std::vector<Eras::Owed> Eras::OutsideCut(EraId era) const {
       if ((IsAbsent(node, era) || WasRestored(node, era)) && Holds(disk, era, acked.dot))
         owed.holders.push_back(node);
     }
+    // Its node had handed it over and left, and a restore took it from the members.
+    const auto had_it = [&](NodeId node) { return HeldBefore(nodes_.at(node), era, acked.dot); };
+    if (owed.holders.empty() && !group.members.back().IsMember(owed.maker) &&
+        std::ranges::any_of(group.restored, had_it))
+      entries.pop_back();
   }
   return entries;
 }

@@ -152,6 +152,8 @@ class Eras {
   void OnMode(NodeId node, GroupId group, const ModeState& mode, const Configuration& now);
   // A state of an eventual era has left its sender.
   void OnStateSent(NodeId node, EraId era, const VersionVector& merged);
+  // The node has offered its rows to one that rebuilds its state.
+  void OnRowsSent(NodeId node, GroupId group);
   // The namespace's log names what everybody is to fetch before the era ends.
   void OnCut(GroupId group, std::string_view payload);
   // A replica lets go of tombstones as this entry of the namespace's log says.

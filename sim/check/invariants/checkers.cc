@@ -349,10 +349,11 @@ void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
       [&](const EraGossip& m) {
         if (!replica.dropped) eras.OnLeft(id, replica.group, m);
       },
+      [&](const RowsReply&) { eras.OnRowsSent(id, replica.group); },
       Skip<Heartbeat, HeartbeatReply, VoteReply, ReadIndexRequest, Forward, ClockNotice,
            VersionNotice, InspectRequest, InspectReply, TransferRequest, DigestReport,
            AdapterNotice, DiskNotice, RemovalNotice, RepairRequest, RepairReply, OriginRequest,
-           RowsRequest, RowsReply, ConflictsRequest, ConflictsReply>()};
+           RowsRequest, ConflictsRequest, ConflictsReply>()};
   std::visit(route, message.message);
 }
 
