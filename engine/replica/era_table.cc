@@ -27,12 +27,6 @@ void SetEraVoters(EraSlot& slot, const Catalogue& catalogue, const Configuration
   slot.planned.reset();  // it was planned for other members
 }
 
-// A node whose catalogue lags may already hold entries of cluster version 7, and must treat them by that version's rules.
-bool ShowsVersion7(const VersionVector& have) {
-  const auto has_boot = [](const OriginAt& at) { return at.origin.boot != BootId(); };
-  return have.seal() != Index() || std::ranges::any_of(have.origins(), has_boot);
-}
-
 }  // namespace
 
 EraSlot* EraTable::Find(EraKey key) {
@@ -95,33 +89,32 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
   const Raft& raft = context.groups.at(slot.group);
   // Until the log is replayed, the node does not know whether the era is fenced.
   const bool takes_entries = !raft.replays() || raft.needs_state();
-  return {
-      .now = step.now.mono,
-      .date = step.clock.DateAt(step.now),
-      .verified = step.clock.verified(),
-      .options = step.options.era,
-      .members = slot.members,
-      .voters = slot.voters,
-      .writers = slot.writers,
-      .members_epoch = slot.members_epoch,
-      .write = Next(step.out.last_write()),
-      .has_space = step.space != Space::kLow && takes_entries,
-      .only_wanted = raft.replays(),
-      // A lost state may be rebuilt from the entries that a skip would delete.
-      .may_skip = raft.incoming() ? raft.incoming()->phase <= InstallPhase::kWaiting
-                                  : raft.state_fault() != StateFault::kLost,
-      .rows_of = raft.rows_of(),
-      .next_expiry_ms = step.expiries.NextOf(slot.group),
-      .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
-      .date_lag = step.clock.lag(),
-      .out = out,
-      .takes_deletes = takes_entries,
-      .relays_progress = step.version >= kClusterVersion6,
-      .own = own_,
-      .sends_tips = step.version >= kClusterVersion4,
-      .awaits_state = raft.needs_state() || raft.incoming().has_value(),
-      .has_log_per_boot = step.version >= kClusterVersion7 || ShowsVersion7(slot.era.logs().have()),
-      .leads = raft.leads()};
+  return {.now = step.now.mono,
+          .date = step.clock.DateAt(step.now),
+          .verified = step.clock.verified(),
+          .options = step.options.era,
+          .members = slot.members,
+          .voters = slot.voters,
+          .writers = slot.writers,
+          .members_epoch = slot.members_epoch,
+          .write = Next(step.out.last_write()),
+          .has_space = step.space != Space::kLow && takes_entries,
+          .only_wanted = raft.replays(),
+          // A lost state may be rebuilt from the entries that a skip would delete.
+          .may_skip = raft.incoming() ? raft.incoming()->phase <= InstallPhase::kWaiting
+                                      : raft.state_fault() != StateFault::kLost,
+          .rows_of = raft.rows_of(),
+          .next_expiry_ms = step.expiries.NextOf(slot.group),
+          .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
+          .date_lag = step.clock.lag(),
+          .out = out,
+          .takes_deletes = takes_entries,
+          .relays_progress = step.version >= kClusterVersion6,
+          .own = own_,
+          .sends_tips = step.version >= kClusterVersion4,
+          .awaits_state = raft.needs_state() || raft.incoming().has_value(),
+          .has_log_per_boot = HasLogPerBoot(step.version, slot.era),
+          .leads = raft.leads()};
 }
 
 void EraTable::Touch(EraKey key) {

@@ -73,8 +73,10 @@ bool StripDriver::OnAnswered(ReplicaContext& context, const EraTable& eras,
   Raft& raft = context.groups.at(answered.group);
   Payload entry = answered.answers.front().reply;
   std::optional<Strip> strip = DecodeStrip(entry.bytes());
-  if (strip && context.step.version >= kClusterVersion7) {
-    const EraSlot* const slot = eras.Current(context.groups, answered.group);
+  const EraSlot* const slot = eras.Current(context.groups, answered.group);
+  const ClusterVersion version = context.step.version;
+  if (strip &&
+      (slot == nullptr ? version >= kClusterVersion7 : HasLogPerBoot(version, slot->era))) {
     strip->may_delete = slot != nullptr && !HasUnnamedEntries(slot->era.core());
     entry = Payload(Encode(*strip));
   }

@@ -129,7 +129,7 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
   NodeSet missing = progress.NotDrainedTo(next.step.upto);
   for (const NodeId node : mode.absent) Remove(missing, node);
   if (missing.empty()) {
-    next.step.stores_cut = view.catalogue.version() >= kClusterVersion7;
+    next.step.stores_cut = HasLogPerBoot(view.catalogue.version(), era);
     if (next.step.stores_cut || !mode.absent.empty()) next.step.ends = absence::EndsOf(era);
     next.step.rows = era.state().rows().value_or(Digest());
     next.Block(GivenUp::kDiffers, DivergedAtCut(era.core(), raft.rows_of()));
