@@ -13,6 +13,10 @@ namespace {
 // An append carries the leader's commit index. A heartbeat carries only what the follower is known to hold, but a leader
 // that has more sends an append before its second heartbeat.
 constexpr int kEnoughEvidence = 2;
+// On a new link that may take longer: the leader has to find where the log ends, or repeat an append that came before the link
+// was up here. Only an append counts until then.
+constexpr int kEvidenceOfAppend = kEnoughEvidence + 1;
+constexpr Duration kNewLink = Milliseconds(500);
 constexpr Duration kLongSilence = Seconds(2);
 // For the frames that queued up during a silence.
 constexpr Duration kTimeToDrain = Milliseconds(500);
@@ -86,7 +90,7 @@ void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
   if (const auto* const append = std::get_if<AppendRequest>(&message.message)) {
     Group& group = Touched(message.group);
     group.commit = std::max(group.commit, append->commit);
-    if (append->term >= group.term) group.evidence = kEnoughEvidence;
+    if (append->term >= group.term) group.evidence = kEvidenceOfAppend;
   } else if (const auto* const chunk = std::get_if<SnapshotChunk>(&message.message)) {
     Group& group = Touched(message.group);
     group.commit = std::max(group.commit, chunk->name.entry.index);
@@ -96,8 +100,9 @@ void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
       // A node with an old disk lacks entries that its leader believes it to hold.
       group.commit = std::max(group.commit, item.commit.index);
       // A leader commits an entry of its own term first. With an earlier one, or none, this log lacks some, or may.
-      if (item.term >= group.term && item.commit.term == item.term)
-        group.evidence = std::min(group.evidence + 1, kEnoughEvidence);
+      if (item.term >= group.term && item.commit.term == item.term &&
+          group.evidence < kEnoughEvidence)
+        ++group.evidence;
     }
   } else if (const auto* const gossip = std::get_if<EraGossip>(&message.message)) {
     Group& group = Touched(message.group);
@@ -257,7 +262,10 @@ bool CatchUp::HasAllVectors(const Raft& raft, const Group& group, MonoTime now) 
 CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group& group,
                                   MonoTime now) const {
   const Leader* const leader = raft.leadership();
-  const bool knows_commit = leader != nullptr || raft.asleep() || group.evidence >= kEnoughEvidence;
+  const auto contact = contacts_.find(raft.leader());
+  const bool is_new_link = contact != contacts_.end() && now - contact->second.linked_at < kNewLink;
+  const int needed = is_new_link ? kEvidenceOfAppend : kEnoughEvidence;
+  const bool knows_commit = leader != nullptr || raft.asleep() || group.evidence >= needed;
   Round round{.started_at = now,
               .is_informed = knows_commit && now >= group.trusted_from,
               .commit = std::max(
