@@ -191,6 +191,7 @@ engine_batches = {
     'service/procedures.cc',
     'service/reads.cc',
     'service/replica_view.cc',
+    'service/seen_tokens.cc',
     'service/sequences.cc',
     'service/service.cc',
     'service/waits.cc',

@@ -125,11 +125,6 @@ std::size_t Connection::FreeResultBytes() const {
   return limits_.max_buffered_bytes - std::min(result_bytes_, limits_.max_buffered_bytes);
 }
 
-Payload Connection::TokenOf(GroupId group) const {
-  const auto found = tokens_.find(group);
-  return found == tokens_.end() ? Payload() : found->second;
-}
-
 bool Connection::IsAheadOfReplica(const Context& context, GroupId group,
                                   Index LoggedAt::*request) const {
   const auto logged = logged_at_.find(group);
@@ -351,7 +346,7 @@ KeyPath Connection::KeyPathOf(const Context& context, const Slot& slot) const {
   if (!UsesKeys(slot.request)) return {};
   const GroupId group = slot.scope.group;
   const KeyPath path = ChooseKeyPath(context, slot.scope, slot.request, restore_ == RestoreId(),
-                                     TokenToAwait(context.replica(), slot.scope, TokenOf(group)));
+                                     tokens_.ToAwaitIfStrong(context.replica(), slot.scope));
   // A read would miss the connection's own write, and a write would lose to it.
   if (path.kind == KeyPath::Kind::kFallback && IsAheadOfReplica(context, group, &LoggedAt::any))
     return {KeyPath::Kind::kRefused, Refusal::kBehind};
@@ -400,7 +395,8 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   returned_values_ += slot.values_returned = values;
   batching_in_ = options;
   write.txn = std::move(execute.txn);
-  write.seen = TokenToAwait(context.replica(), slot.scope, TokenOf(slot.scope.group));
+  write.seen = tokens_.ToAwait(context.replica(), slot.scope);
+  write.replaced = tokens_.ReplacedOf(slot.scope.group);
   if (execute.at_least) write.at_least = Payload(Encode(*execute.at_least));
   parts.writes.Add(context, options, std::move(write), slot.footprint);
   if (execute.shows_versions && !slot.uses_fallback)
@@ -422,7 +418,7 @@ bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, S
                         .compares = std::move(slot.compares),
                         .since = context.now.mono,
                         .acknowledged = context.acknowledged.Of(group)},
-                       TokenOf(group));
+                       tokens_.LatestOf(group));
   return true;
 }
 
@@ -500,7 +496,7 @@ void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot
     reads_.push_back(
         {ticket, {.scope = scope, .required_mode = scope.required_mode}, *std::move(gets)});
   } else if (const auto* const wait = std::get_if<AwaitReplicas>(&slot.request)) {
-    parts.waits.ForReplicas(context, ticket, *wait, scope.group, TokenOf(scope.group));
+    parts.waits.ForReplicas(context, ticket, *wait, scope.group, tokens_.LatestOf(scope.group));
     if (wait_limit_) parts.waits.Shorten(id_, context.now.mono + *wait_limit_);
   } else {
     parts.calls.Start(context, ticket, scope, std::move(slot.request));
@@ -518,10 +514,9 @@ void Connection::SendReads(const Context& context, Reads& reads) {
     const Slot& earlier = SlotOf(number);
     if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.is_finished()) return;
   }
-  reads_in_flight_ = reads.Add(
-      context, reads_, space / typical_read_bytes_,
-      TokenToAwait(context.replica(), first.options.scope, TokenOf(first.options.scope.group)),
-      typical_read_bytes_);
+  reads_in_flight_ =
+      reads.Add(context, reads_, space / typical_read_bytes_,
+                tokens_.ToAwait(context.replica(), first.options.scope), typical_read_bytes_);
 }
 
 // ---- results -------------------------------------------------------------------------------------------
@@ -573,10 +568,7 @@ void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& r
   if (slot.values_returned > 0)
     typical_value_bytes_ =
         std::max(bytes / slot.values_returned, typical_value_bytes_.value_or(0) / 2);
-  if (!result.outcome.token.empty()) {
-    Payload& token = tokens_[slot.scope.group];
-    token = MergeTokens(token, result.outcome.token, &replica, slot.scope.group);
-  }
+  if (!result.outcome.token.empty()) tokens_.Add(replica, slot.scope.group, result.outcome.token);
   if ((number < sequence_end_ || slot.footprint.writes) && UsesKeys(slot.request) &&
       result.is_done() && result.outcome.token.empty()) {
     LoggedAt& logged = logged_at_[slot.scope.group];

@@ -20,6 +20,7 @@
 #include "engine/service/key_locks.h"
 #include "engine/service/procedures.h"
 #include "engine/service/reads.h"
+#include "engine/service/seen_tokens.h"
 #include "engine/service/sequences.h"
 #include "engine/service/waits.h"
 #include "engine/service/watches.h"
@@ -125,7 +126,6 @@ class Connection final : public ConnectionView {
   void FinishNext(const Context& context, Result&& result) {
     context.Finish({id_, next_}, std::move(result), SlotOf(next_).txns);
   }
-  Payload TokenOf(GroupId group) const;
   // Whether this node's state is older than the one that such a request has seen.
   bool IsAheadOfReplica(const Context& context, GroupId group,
                         Index LoggedAt::*request = &LoggedAt::read) const;
@@ -180,7 +180,7 @@ class Connection final : public ConnectionView {
   std::size_t typical_read_bytes_ = 1024;  // of a large recent result
   Watches watches_;
   bool is_watching_ = false;
-  std::map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
+  SeenTokens tokens_;
   std::map<GroupId, LoggedAt> logged_at_;
   std::size_t request_bytes_ = 0;  // of unfinished requests
   std::size_t queued_bytes_ = 0;   // of those that have not started

@@ -43,20 +43,6 @@ bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token
          LacksLateWrites(*raft, replica.catalogue(), decoded);
 }
 
-// A connection's token names no fallback write of another node.
-Payload TokenToAwait(const Replica& replica, const Scope& scope, const Payload& token) {
-  Token decoded;
-  if (token.empty() || scope.required_mode ||
-      replica.fallback().StatusOf(scope.group).phase != FallbackPhase::kDraining ||
-      !Decode(token.bytes(), decoded))
-    return token;
-  const ModeState& mode = replica.group(scope.group)->mode();
-  if (mode.mode != Mode::kStrong || decoded.era != mode.era) return token;
-  Token of_log{decoded.era, {}};
-  of_log.seen.Raise(kLogOrigin, decoded.seen.Of(kLogOrigin));
-  return Payload(Encode(of_log));
-}
-
 KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request& request,
                       bool may_fall_back, const Payload& seen) {
   const Replica& replica = context.replica();

@@ -16,11 +16,9 @@ struct KeyPath {
   Refusal refusal = Refusal::kNone;  // of kWait: once the request has timed out
 };
 
-// `may_fall_back`: as far as its connection is concerned. `seen`: the result of `TokenToAwait`.
+// `may_fall_back`: as far as its connection is concerned. `seen`: the result of `SeenTokens::ToAwaitIfStrong`.
 KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request& request,
                       bool may_fall_back, const Payload& seen);
-// What a connection's requests wait for of its token: not for the fallback writes that `ChooseKeyPath` tells apart by key.
-Payload TokenToAwait(const Replica& replica, const Scope& scope, const Payload& token);
 // Whether a request can have late writes to wait for. An eventual era only lists them.
 bool MayAwaitLateWrites(const Replica& replica, GroupId group);
 // Whether the encoded token names late writes that this node has not decided.

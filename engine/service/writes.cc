@@ -225,6 +225,10 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
     // A switch without this node may have made a connection's earlier writes late since the batch was formed.
     if (!uses_fallback && MayAwaitLateWrites(context.replica(), scope.group)) {
       for (const PendingWrite& write : batch.writes) {
+        // A node drains its eras in order, so the last such token stands for all.
+        for (const Payload& earlier : write.replaced) {
+          if (NamesLateWrites(context.replica(), scope.group, earlier)) request->token = earlier;
+        }
         if (NamesLateWrites(context.replica(), scope.group, write.seen))
           request->token = write.seen;
       }

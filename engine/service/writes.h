@@ -32,10 +32,11 @@ struct PendingWrite {
   OwnedTxn txn;
   std::size_t txns = 1;  // more in a run
   TxnSummary summary;
-  std::size_t bytes = 0;           // encoded
-  std::size_t expected_bytes = 0;  // of the values that it returns
-  Payload at_least = {};           // a token that the client brought
-  Payload seen = {};               // its connection's token
+  std::size_t bytes = 0;               // encoded
+  std::size_t expected_bytes = 0;      // of the values that it returns
+  Payload at_least = {};               // a token that the client brought
+  Payload seen = {};                   // its connection's token
+  std::vector<Payload> replaced = {};  // that connection's tokens of earlier eras (seen_tokens.h)
   std::optional<WriteId> request_id = {};
   bool is_alone = false;  // it is sent, and refused, by itself
   bool is_only_puts = false;
