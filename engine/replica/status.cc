@@ -28,8 +28,9 @@ std::size_t CountHolders(const Raft& raft, const Era* era, const Payload& token,
     if (era == nullptr) return 0;  // the state was discarded
     if (seen.era != era->era()) seen.seen = {};
     const std::size_t holders = CountPeersHolding(era->core(), seen.seen);
-    if (raft.late().list.count == 0) return holders;
-    // Late writes are the exception: only the Raft log replicates their records.
+    const LateState& late = raft.late();
+    if (late.list.count == 0 && late.lost == late.lost_cleared) return holders;
+    // Late writes are the exception: only the Raft log replicates their records, and the count of the unreadable ones.
     NodeSet current = raft.configuration().Members();
     Remove(current, raft.self());
     for (const NodeId node : PeersBehind(era->core(), ~std::uint64_t{0}, commit))
