@@ -26,6 +26,8 @@ constexpr Exemption kExemptions[] = {
      "Most voters of a group were recovering from old disks at once."},
     {kLoss, "damaged-last-record", "cluster", kClusterChecks,
      "The last synced record of a log was damaged, which looks like a torn write."},
+    {kLoss, "forgotten-era", "the writes of a restored node", "none",
+     "It wrote in an era that had ended so long ago that the namespace keeps no cut of it."},
     {kLimit, "merged-write", "namespace", "progress",
      "An eventual write that a member lacks is damaged in every log, and its rows are not sure to "
      "give it back."},
@@ -110,7 +112,7 @@ CheckSet ChecksOf(const Exemption& exemption) {
       const std::string_view id = IdOf(static_cast<Check>(i));
       named[i] = word.ends_with('*') ? id.starts_with(word.substr(0, word.size() - 1)) : id == word;
     }
-    REQUIRE(named.any() || word == "progress");
+    REQUIRE(named.any() || word == "progress" || word == "none");
     checks |= named;
   }
   return is_inverted ? ~checks : checks;

@@ -20,6 +20,7 @@ enum class Exempt : std::uint8_t {
   kUnheardCopy,
   kMostDisksOld,
   kDamagedLastRecord,
+  kForgottenEra,
   kMergedWrite,
   kLearnerCopy,
   kOfflineCopy,
@@ -43,7 +44,7 @@ struct Exemption {
   std::string_view name;
   std::string_view scope;
   // IDs, and families such as "SW-*". "progress" leaves the scope out of the healing and of the liveness checks.
-  // "all but" inverts the list, and ends the checkers' record.
+  // "all but" inverts the list, and ends the checkers' record. "none": the run only counts as excused.
   std::string_view checks;
   std::string_view reason;
 };

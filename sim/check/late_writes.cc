@@ -167,7 +167,7 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
                                    const std::optional<std::set<EntryName>>& only) {
   const Group* const group = Find(era.group);
   if (group == nullptr || IsGone(node)) return;
-  if (restored_.contains(node) && !group->model->late().Remembers(era.era)) return;
+  const bool is_forgotten = restored_.contains(node) && !group->model->late().Remembers(era.era);
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
     if (only && !only->contains({era.era, owed.dot.origin, owed.entry.stamp})) continue;
@@ -180,6 +180,12 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
     if (last && (!verdict || *verdict > upto) &&
         fallback_.OnCompacted(node, era, owed.dot, *last, *group->model))
       continue;
+    if (is_forgotten) {
+      if (!verdict)
+        forgotten_write_ = absl::StrCat("n", node.value(), " ", how, " with the acknowledged ",
+                                        NameOfLate(era, owed.dot));
+      continue;
+    }
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
       return absl::StrCat("n", node.value(), " ", how, ", but the acknowledged ",
@@ -339,7 +345,12 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
       return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
     });
     const FallbackCheck::Logged* const logged = fallback_.Find({submitted.group, seen.era}, dot);
-    if (dot.origin == WriterId() || is_gone || (logged != nullptr && logged->compacted_into) ||
+    // A compaction takes nothing of an entry without writes.
+    const bool is_compacted =
+        logged != nullptr &&
+        (logged->compacted_into ||
+         (logged->writes.empty() && deleted_.contains({{submitted.group, seen.era}, dot.origin})));
+    if (dot.origin == WriterId() || is_gone || is_compacted ||
         eras_.SealedAt({submitted.group, seen.era}, outcome.serial).Holds(dot) ||
         !model.At(outcome.serial).IsOpen(seen.era))
       continue;

@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -56,6 +57,10 @@ class LateWriteCheck {
   const ReferenceModel* ModelOf(GroupId group) const;
   // Whether a fault may have made a node forget or repeat late writes.
   bool HasDiskFault() const { return !damaged_.empty() || !restored_.empty() || !wiped_.empty(); }
+  // Names a write that a restored node has dropped, because the namespace has forgotten its era.
+  std::optional<std::string> TakeForgottenWrite() {
+    return std::exchange(forgotten_write_, std::nullopt);
+  }
   void OnEnd();
 
   // What the node has yet to drain or settle.
@@ -108,6 +113,7 @@ class LateWriteCheck {
   std::set<std::pair<EraId, WriterId>> deleted_;  // logs
   std::set<NodeId> restored_;
   std::set<GroupId> restored_groups_;
+  std::optional<std::string> forgotten_write_;
 };
 
 }  // namespace quorate::sim

@@ -7,6 +7,7 @@
 #include "sim/check/conflicts.h"
 #include "sim/check/dates.h"
 #include "sim/check/era_rows.h"
+#include "sim/check/late_writes.h"
 #include "sim/check/steps/step_checks.h"
 #include "sim/check/upgrade.h"
 #include "sim/history/late_model.h"
@@ -172,6 +173,9 @@ void StepObserver::AfterStep(const Input& input) {
   });
   if (const std::optional<std::string> missed = shared_.invariants.TakeMissedOldDisk())
     shared_.Grant(Exempt::kUnheardCopy, kEveryGroup, std::string(kOverBudget) + ": " + *missed);
+  if (const auto lost = shared_.invariants.late_writes().TakeForgottenWrite();
+      lost && !shared_.verdicts.exemptions().Has(Exempt::kForgottenEra, kEveryGroup))
+    shared_.Grant(Exempt::kForgottenEra, kEveryGroup, *lost);
   hardware_.landmarks.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
   for (const GroupId group : replica.touched()) {

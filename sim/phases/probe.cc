@@ -1,6 +1,8 @@
 #include "sim/phases/probe.h"
 
+#include <algorithm>
 #include <array>
+#include <limits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -43,6 +45,13 @@ static_assert(kProbeNames.size() == static_cast<std::size_t>(Probe::Kind::kSwitc
 
 std::string ProbeKeyOf(const Machine& machine) { return absl::StrCat("~", machine.id().value()); }
 
+// Besides the node's own.
+std::int64_t CopiesForMajority(const Machine& machine, GroupId group) {
+  const Raft* const raft = machine.running() ? machine.replica()->group(group) : nullptr;
+  return raft == nullptr ? std::numeric_limits<std::int64_t>::max()
+                         : std::ssize(raft->configuration().incoming) / 2;
+}
+
 }  // namespace
 
 Probe::Probe(Machine& machine, GroupId group, std::deque<Kind> kinds, std::uint32_t number)
@@ -52,7 +61,7 @@ Probe::Probe(Machine& machine, GroupId group, std::deque<Kind> kinds, std::uint3
       reader_{kFirstProbeClient + number},
       socket_(
           std::make_shared<Socket>(Socket{&reader_, Socket::kFirstProbeId + number, machine.id()})),
-      copies_to_await_(std::ssize(machine.replica()->group(group)->configuration().incoming) / 2) {}
+      copies_to_await_(CopiesForMajority(machine, group)) {}
 
 std::optional<std::string> Probe::Poll() {
   for (const service::Result& result : std::exchange(socket_->probe_results, {})) {
@@ -155,7 +164,9 @@ ClientRequestItem Probe::NextRequest() {
 bool Probe::IsServed(const service::Result& result) const {
   if (result.is_done()) {
     if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
-      return std::cmp_greater_equal(replicas->count, copies_to_await_);
+      return std::cmp_greater_equal(
+          replicas->count,  // the voters may have become fewer
+          std::min(copies_to_await_, CopiesForMajority(machine_, group_)));
     if (const auto* const conflicts = std::get_if<ConflictReport>(&result.body))
       return conflicts->missing.empty();
     const auto* const reply = std::get_if<SwitchReply>(&result.body);

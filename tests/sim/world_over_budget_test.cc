@@ -69,7 +69,8 @@ TEST(OverBudget, WhatWasPassedOverBeforeStaysPassedOver) {
 
 TEST(Exemptions, TheTableNamesRealChecksAndFitsItsIds) {
   for (const Exemption& one : AllExemptions())
-    EXPECT_TRUE(ChecksOf(one).any() || one.checks == "progress") << one.name;
+    EXPECT_TRUE(ChecksOf(one).any() || one.checks == "progress" || one.checks == "none")
+        << one.name;
   EXPECT_EQ(ExemptionOf(Exempt::kMergedWrite).name, "merged-write");
   EXPECT_EQ(ExemptionOf(Exempt::kLostQuorum).name, "lost-quorum");
   EXPECT_EQ(ExemptionOf(Exempt::kUnnoticedLoss).name, "unnoticed-loss");
