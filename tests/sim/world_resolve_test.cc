@@ -45,7 +45,9 @@ TEST_P(Resolved, RunTakesTheSameWayWithoutASeed) {
     RunSettings settings;
     settings.resolve = true;
     settings.history_to = &history;
-    const RunResult first = RunOnce(scenario, Draw(scenario, seed), seed, settings);
+    RunConfig config = Draw(scenario, seed);
+    config.checks.search_parts = kWhole;  // as in a resolved run
+    const RunResult first = RunOnce(scenario, config, seed, settings);
     ASSERT_TRUE(first.resolved.has_value());
     std::ostringstream again;
     settings.resolve = false;
