@@ -344,10 +344,11 @@ std::vector<Eras::Owed> Eras::OutsideCut(EraId era) const {
       if ((IsAbsent(node, era) || WasRestored(node, era)) && Holds(disk, era, acked.dot))
         owed.holders.push_back(node);
     }
-    // Its node had handed it over and left, and a restore took it from the members.
-    const auto had_it = [&](NodeId node) { return HeldBefore(nodes_.at(node), era, acked.dot); };
-    if (owed.holders.empty() && !group.members.back().IsMember(owed.maker) &&
-        std::ranges::any_of(group.restored, had_it))
+    // Its node has left or forgotten it, and a restore or a lost disk took the other copies.
+    const auto had_it = [&](const auto& one) { return HeldBefore(one.second, era, acked.dot); };
+    const bool is_maker_out = !group.members.back().IsMember(owed.maker) ||
+                              HeldBefore(nodes_.at(owed.maker), era, acked.dot);
+    if (owed.holders.empty() && is_maker_out && std::ranges::any_of(nodes_, had_it))
       entries.pop_back();
   }
   return entries;

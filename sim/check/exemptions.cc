@@ -85,10 +85,12 @@ constexpr Exemption kExemptions[] = {
      "LAG-1", "A report leaves out sealed logs, and only the same seal says which those are."},
     {kRule, "readable-entries", "a damaged segment file", "REPAIR-2",
      "The real recovery says which entries are readable. STORE-2 checks the recovered rows."},
-    {kRule, "no-revival", "runs with damage or a lying sync; new members; a restored sole voter",
+    {kRule, "no-revival",
+     "runs with damage or a lying sync; new members; a restored sole voter; a recovery after a "
+     "split",
      "OLD-7",
      "Each can stop a namespace by itself, no node believes a member without the cluster's "
-     "ID, and no peer can vouch for a sole voter."},
+     "ID, no peer can vouch for a sole voter, and a voter in a later era helps no recovery."},
     {kRule, "unrecorded-writes", "runs in which programs write", "LIN-4 LIN-5 CONN-*",
      "These checks have to know every write."},
 };

@@ -628,8 +628,9 @@ bool Phases::IsAtRest(const Machine& machine) const {
                                   shared_.members.MayBeMember(group, machine.id()) &&
                                   !shared_.IsLeftOut(group);
            // Nor is who was put out of the cluster told what became of a namespace.
-           return is_coming || (shared_.catalogue.IsGone(group) &&
-                                shared_.members.IsSureMember(kSystemGroup, machine.id()));
+           return shared_.catalogue.IsGone(group)
+                      ? shared_.members.IsSureMember(kSystemGroup, machine.id())
+                      : is_coming;
          });
 }
 

@@ -26,6 +26,25 @@ bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   });
 }
 
+// A voter in an era that the leader's log lacks takes no entries, so it is as good as lost to a recovery that needs it.
+bool NeedsVoterOfLaterEra(const Machines& machines, const Raft& leader) {
+  const auto is_later = [&](NodeId voter) {
+    const Machine& machine = *machines[voter.value() - 1];
+    const StateMachine* const state =
+        machine.serving() ? machine.host()->machine(leader.group()) : nullptr;
+    return state != nullptr && state->mode().era > leader.mode().era &&
+           state->applied().index <= leader.log().last().index &&
+           !leader.log().Holds(state->applied());
+  };
+  const auto counts = [&](NodeId voter) {
+    const Machine& machine = *machines[voter.value() - 1];
+    const Raft* const raft = machine.serving() ? machine.replica()->group(leader.group()) : nullptr;
+    return !is_later(voter) && (raft == nullptr || !raft->is_recovering());
+  };
+  const NodeSet& voters = leader.configuration().incoming;
+  return std::ranges::any_of(voters, is_later) && !HasMajority(voters, counts);
+}
+
 }  // namespace
 
 const Raft* Revival::LeaderOf(GroupId group) const {
@@ -99,6 +118,7 @@ std::optional<std::string> Revival::Poll() {
   for (const auto& one : At(system->self()).replica()->groups()) {
     const Raft* const leader = LeaderOf(one.first);
     if (leader == nullptr && HasRecoveringSoleVoter(machines_, one.first)) continue;
+    if (leader != nullptr && NeedsVoterOfLaterEra(machines_, *leader)) continue;
     leaders.push_back(leader);
     if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");
     if (std::optional<std::string> missing = FindLaggingMember(*leader)) return missing;
