@@ -548,9 +548,11 @@ void Raft::ConfirmRows(StepContext& context) {
 // What lies behind this entry stays in the log, whatever is applied: a peer that is being sent a state goes
 // on from there.
 Index Raft::CompactionBound() const {
-  // An absentee may be elected, and a participant cannot complete the switch from its state. So it keeps the entries.
+  // A fenced participant cannot use an absentee's state, nor one that goes beyond its own before there is a cut. It needs the
+  // entries instead.
   const bool is_left_out = mode().fence != Index() && Contains(mode().absent, self_);
-  const Index bound = is_left_out ? std::min(applied_.index, mode().fence) : applied_.index;
+  const bool keeps_entries = is_left_out || mode().phase == Phase::kFenced;
+  const Index bound = keeps_entries ? std::min(applied_.index, mode().fence) : applied_.index;
   const Leader* leader = leadership();
   if (leader == nullptr || !leader->view) return bound;
   // Not known yet; and the catalogue is only there as it is applied now.

@@ -20,7 +20,9 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.receiving = raft.incoming().has_value();
   view.eventual = raft.mode().mode == Mode::kEventual && !raft.replays();
   view.era = raft.mode().era;
-  view.fence_if_absent = Contains(raft.mode().absent, raft.self()) ? raft.mode().fence : Index();
+  const ModeState& mode = raft.mode();
+  const bool keeps_log = mode.phase == Phase::kFenced || Contains(mode.absent, raft.self());
+  view.kept_fence = keeps_log ? mode.fence : Index();
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
   view.needs_snapshot = raft.needs_state();

@@ -44,11 +44,11 @@ struct GroupView {
   Index durable;
   Index configuration_index;
   const Configuration* configuration = nullptr;  // outlives the call
-  bool installing = false;     // its state is being replaced: applied may lag behind the start
-  bool receiving = false;      // a state is coming in, or has come in: that one, too
-  bool eventual = false;       // it acts in an eventual era of its namespace
-  std::uint32_t era = 0;       // as far as applied
-  Index fence_if_absent = {};  // of a switch that leaves this replica out; 0: none
+  bool installing = false;  // its state is being replaced: applied may lag behind the start
+  bool receiving = false;   // a state is coming in, or has come in: that one, too
+  bool eventual = false;    // it acts in an eventual era of its namespace
+  std::uint32_t era = 0;    // as far as applied
+  Index kept_fence = {};    // of a switch that has no cut yet, or leaves this replica out; 0: none
   bool has_lost_state = false;
   bool needs_snapshot = false;
   bool is_recovering = false;  // from an old copy of its disk

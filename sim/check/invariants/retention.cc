@@ -64,7 +64,7 @@ void RetentionCheck::OnView(const GhostReplica& replica, const GroupView& view) 
                  "keeps the snapshot at ", pinned, " pinned and has applied ", view.applied.index);
   if (view.receiving || view.has_lost_state || (pin && !open)) return;
   Index bound = open ? std::min(view.applied.index, pinned) : view.applied.index;
-  if (view.fence_if_absent != Index()) bound = std::min(bound, view.fence_if_absent);
+  if (view.kept_fence != Index()) bound = std::min(bound, view.kept_fence);
   for (const PeerView& peer : view.peers) {
     if (peer.catches_up) bound = std::min(bound, peer.match);
   }
