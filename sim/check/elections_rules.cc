@@ -216,8 +216,11 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
                        });
   const bool rebuilds = (view.has_lost_state || view.receiving) && step.input != nullptr &&
                         std::holds_alternative<RebuildStepDone>(*step.input);
-  const bool may =
-      view.role == Role::kLeader || step.wakes || !Votes(view, step.id) || repairs || rebuilds;
+  // The replies may have come before it has read the entry again.
+  const auto* const read = step.input == nullptr ? nullptr : std::get_if<LogRead>(step.input);
+  const bool discards = read != nullptr && !read->ok && view.last.index < read->first;
+  const bool may = view.role == Role::kLeader || step.wakes || !Votes(view, step.id) || repairs ||
+                   discards || rebuilds;
   Expect(Check::kRoles, step, view, may,
          [&] { return absl::StrCat("steps down without a reason"); });
   if (view.role == Role::kLeader || !step.wakes || !step.node.clock_known) return;

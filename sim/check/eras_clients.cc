@@ -118,8 +118,10 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   if (!dot) return;
   const bool needs_quorum =
       asked.request.copies == kQuorumOfCopies || asked.request.copies == kAllCopies;
+  // A restored node has forgotten the fence, so its copy can make a late write's quorum.
+  const auto has_copy = [&](NodeId one) { return IsOnDiskOf(one, era, *dot); };
   if (group.ended &&
-      (needs_quorum ||
+      ((needs_quorum && std::ranges::none_of(group.restored, has_copy)) ||
        !(IsAbsent(id, era) ||
          WasRestored(id, era)))) {  // it waited for others, and was told once it stood in the cut
     const bool is_lost = StandsOnlyWithLost(era, *dot);
