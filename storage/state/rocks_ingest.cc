@@ -16,6 +16,7 @@
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_ingest_guard.h"
 #include "storage/state/rocks_status.h"
+#include "storage/state/row_index.h"
 
 namespace quorate {
 namespace {
@@ -24,6 +25,15 @@ struct FileContent {
   std::vector<const KvDeleteRange*> ranges;
   std::span<const KvRowView> rows;
 };
+
+// In key order, the rows of a write layer are scattered over its memory.
+void PrefetchAhead(std::span<const KvRowView> rows, std::size_t at) {
+  constexpr std::size_t kRowsAhead = 12;
+  if (at + kRowsAhead >= rows.size()) return;
+  const std::string_view key = rows[at + kRowsAhead].key;
+  PrefetchLine(key.data());
+  PrefetchLine(key.data() + key.size());
+}
 
 std::vector<FileContent> SplitBatch(const BatchView& batch,
                                     const std::vector<std::string>& boundaries) {
@@ -56,6 +66,7 @@ rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const Fil
   for (std::size_t i = 0; i < content.ranges.size() && status.ok(); ++i)
     status = file.DeleteRange(content.ranges[i]->from, content.ranges[i]->to);
   for (std::size_t i = 0; i < content.rows.size() && status.ok(); ++i) {
+    PrefetchAhead(content.rows, i);
     const KvRowView& row = content.rows[i];
     status = row.value ? file.Put(row.key, *row.value) : file.Delete(row.key);
   }
@@ -77,9 +88,11 @@ rocksdb::Status DeleteLeftovers(rocksdb::DB& db, const std::string& directory) {
 
 bool IsSortedBatch(const BatchView& batch) {
   const auto is_empty = [](const KvDeleteRange& range) { return range.to <= range.from; };
-  const auto is_unsorted = [](const KvRowView& a, const KvRowView& b) { return a.key >= b.key; };
-  return std::ranges::none_of(batch.ranges, is_empty) &&
-         std::ranges::adjacent_find(batch.rows, is_unsorted) == batch.rows.end();
+  for (std::size_t i = 1; i < batch.rows.size(); ++i) {
+    PrefetchAhead(batch.rows, i);
+    if (batch.rows[i - 1].key >= batch.rows[i].key) return false;
+  }
+  return std::ranges::none_of(batch.ranges, is_empty);
 }
 
 // What was written before is made durable first: no later write may outlive it.

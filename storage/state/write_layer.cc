@@ -1,6 +1,8 @@
 #include "storage/state/write_layer.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <iterator>
 #include <utility>
 
@@ -13,6 +15,8 @@ constexpr std::size_t kMinChunkBytes = 512;
 constexpr std::size_t kSortedRowBytes = 32;  // of a row in its table
 // Of one table. It bounds how long a scan or a write spends on sorting, however large the layer is.
 constexpr std::size_t kMaxUnsortedRows = 2048;
+// A span's index gains a row with every write, and is rarely read. Most are so small that only the flush sorts them.
+constexpr std::size_t kMaxUnsortedSpanRows = 32768;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
@@ -30,12 +34,16 @@ std::size_t SizeOfWrite(const KvRowView& write) {
   return write.key.size() + (write.value ? write.value->size() + write.suffix.size() : 0);
 }
 
-// A number that sorts as the first eight bytes do.
-std::uint64_t SortKeyOf(std::string_view bytes) {
-  std::uint64_t number = 0;
-  for (std::size_t i = 0; i < sizeof(number); ++i)
-    number = number << 8 | (i < bytes.size() ? static_cast<unsigned char>(bytes[i]) : 0u);
-  return number;
+// Numbers that sort as the first 24 bytes do. In a span's index, many keys differ only in the revision at their end.
+using SortKey = std::array<std::uint64_t, 3>;
+SortKey SortKeyOf(std::string_view bytes) {
+  SortKey numbers{};
+  std::copy_n(bytes.begin(), std::min(bytes.size(), sizeof numbers),
+              reinterpret_cast<char*>(numbers.data()));
+  if (std::endian::native == std::endian::little) {
+    for (std::uint64_t& number : numbers) number = __builtin_bswap64(number);
+  }
+  return numbers;
 }
 
 bool IsPageFull(std::size_t rows, std::size_t bytes, KvLimit limit) {
@@ -183,7 +191,9 @@ void WriteLayer::Table::Add(const PackedRow& row) {
     sorted.emplace_hint(sorted.end(), key, &row);
     return;
   }
-  if (unsorted.size() == kMaxUnsortedRows) Sorted();
+  if (unsorted.size() >= kMaxUnsortedRows &&
+      (unsorted.size() == kMaxUnsortedSpanRows || !IsSpanKey(key)))
+    Sorted();
   const std::string_view shared =
       unsorted.empty() ? key : unsorted.front()->key().substr(0, shared_bytes);
   shared_bytes = static_cast<std::size_t>(
@@ -196,7 +206,7 @@ WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
   const std::lock_guard<std::mutex> lock(mutex);
   if (unsorted.empty()) return sorted;
   struct Item {
-    std::uint64_t sort_key;
+    SortKey sort_key;
     std::string_view key;
     const PackedRow* row;
   };
@@ -207,7 +217,10 @@ WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
       items.push_back({SortKeyOf(row->key().substr(shared_bytes)), row->key(), row});
   }
   std::stable_sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
-    return a.sort_key != b.sort_key ? a.sort_key < b.sort_key : a.key < b.key;
+    for (std::size_t i = 0; i < a.sort_key.size(); ++i) {
+      if (a.sort_key[i] != b.sort_key[i]) return a.sort_key[i] < b.sort_key[i];
+    }
+    return a.key < b.key;
   });
   constexpr std::size_t kAhead = 8;
   for (std::size_t i = 0; i < items.size(); ++i) {
