@@ -11,7 +11,7 @@ namespace {
 constexpr GroupId kGroup = ReplicaFixture::kGroup;
 
 // Of a follower that has applied one entry of term 3, and then gets nothing but heartbeats.
-Freshness AfterHeartbeatsOf(Term term) {
+Freshness AfterHeartbeatsOf(Term term, Duration link_age = Seconds(1)) {
   ReplicaFixture follower;
   follower.From(2, follower.Append(Term(3), At(0, 0), {Term(3)}, Index(1)));
   follower.Persist();
@@ -19,7 +19,7 @@ Freshness AfterHeartbeatsOf(Term term) {
       .group = kGroup, .generation = Generation(1), .upto = At(1, 3), .results = {}, .mode = {}});
   CatchUp catch_up;
   const MonoTime now = follower.now().mono;
-  catch_up.OnInput(LinkUp{NodeId(2), BootNumber(1), follower.session()}, now);
+  catch_up.OnInput(LinkUp{NodeId(2), BootNumber(1), follower.session()}, now - link_age);
   const Heartbeat heartbeat{{{kGroup, term, ReadCounter(1), At(1, 3)}}};
   const Input input = FrameReceived{NodeId(2), follower.session(), {{kEveryGroup, heartbeat}}};
   for (int i = 0; i < 4; ++i) {
@@ -32,6 +32,10 @@ Freshness AfterHeartbeatsOf(Term term) {
 
 TEST(CatchUpEvidence, HeartbeatsWithACommitOfTheirTermSuffice) {
   EXPECT_EQ(AfterHeartbeatsOf(Term(3)), Freshness::kCaughtUp);
+}
+
+TEST(CatchUpEvidence, HeartbeatsOnANewLinkDoNot) {
+  EXPECT_EQ(AfterHeartbeatsOf(Term(3), Milliseconds(499)), Freshness::kUnconfirmed);
 }
 
 TEST(CatchUpEvidence, HeartbeatsWithACommitOfAnEarlierTermDoNot) {
