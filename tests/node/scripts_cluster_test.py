@@ -102,10 +102,10 @@ class ScriptsTest(unittest.TestCase):
         for client in slow:
             client.socket.sendall(2 * request('EVAL', SPIN, 0) + request('INCR', 'pipelines'))
         for number in range(2):
-            before = quick('TIME')
+            seconds, microseconds = map(int, quick('TIME'))
             self.assertEqual(quick('INCRBYFLOAT', 'turns', 1), b'%d' % (number + 1))
             during = quick('EVAL', "return redis.call('TIME')", 0)
-            self.assertLessEqual([*map(int, before)], [*map(int, during)])
+            self.assertLessEqual([seconds, microseconds // 1000 * 1000], [*map(int, during)])  # a script's clock counts milliseconds
         self.assertIsNone(quick('GET', 'pipelines'))
         for client in slow:
             self.assertEqual(['time limit' in client.read() for _ in range(2)], [True, True])
