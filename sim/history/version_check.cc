@@ -196,7 +196,10 @@ class GroupCheck {
       const Revision shown = reply(at).revision;
       const auto claimed = std::upper_bound(claimed_.begin(), claimed_.end(), shown);
       const auto makers = std::upper_bound(unknown.begin(), unknown.end(), op(at).completed);
-      const auto unclaimed = shown.value() - static_cast<std::uint64_t>(claimed - claimed_.begin());
+      auto unclaimed = shown.value() - static_cast<std::uint64_t>(claimed - claimed_.begin());
+      // Voters with old disks restart a history after a fixed jump, and skip one more revision.
+      const auto jump = static_cast<std::uint64_t>(history::kRecoveryJump);
+      if (may_have_history) unclaimed -= std::min(unclaimed, unclaimed / jump * (jump + 1));
       if (unclaimed > static_cast<std::uint64_t>(makers - unknown.begin())) {
         return Find("revision", "a revision that no operation can have created", at, at);
       }
