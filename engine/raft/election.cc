@@ -21,6 +21,17 @@ bool DelaysElections(const Options& options, Duration sync_time) {
   return sync_time * 4 > options.election_timeout_min;
 }
 
+// A stalled leader judges only the followers that it reaches (stall_probe.h). A follower may reach more.
+bool CouldReplaceStalledLeader(const StepContext& context, const Raft& raft) {
+  const auto can_vote = [&](NodeId voter) {
+    return voter == raft.self() || (context.peers.SessionOf(voter) != LinkSession() &&
+                                    context.peers.DiskOf(voter) != DiskCondition::kStalled);
+  };
+  return context.peers.DiskOf(raft.leader()) == DiskCondition::kStalled &&
+         !DelaysElections(context.options, std::max(context.last_sync, context.sync_wait)) &&
+         IsQuorum(raft.configuration(), can_vote);
+}
+
 }  // namespace
 
 Duration Raft::PauseBetweenOffers(const StepContext& context) {
@@ -48,7 +59,10 @@ void Raft::OnVoteRequest(StepContext& context, NodeId from, const VoteRequest& r
   // leader's own new campaign is no disturbance (hashicorp/raft #74); one that a leader ordered passes.
   if (request.kind < VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
     SOMETIMES(request.kind == VoteKind::kPreVote, "prevote.refused_for_leader");
-    return refuse(DropReason::kHasLeader);
+    refuse(DropReason::kHasLeader);
+    if (configuration().IsVoter(from) && CouldReplaceStalledLeader(context, *this))
+      OnTimeoutNow(context, leader_);
+    return;
   }
   if (request.kind == VoteKind::kPreVote) {
     // The proposed term is never adopted. The refusal carries the real term, which the asker adopts

@@ -42,6 +42,7 @@ void Elections::OnStep(NodeId id, std::span<const GroupView> touched, const Inpu
       step.frame = nullptr;
     }
     step.wakes = std::holds_alternative<Wakeup>(*input);
+    NoteDisks(step);
     NoteBeats(step);
   }
   for (const GroupView& view : touched) {
@@ -97,6 +98,17 @@ void Elections::NoteLinks(Node& node, const Input& input) {
     node.links.emplace_back(up->peer, up->session);
   } else if (const auto* down = std::get_if<LinkDown>(&input)) {
     std::erase(node.links, std::pair(down->peer, down->session));
+  }
+}
+
+void Elections::NoteDisks(const StepOf& step) {
+  if (step.frame == nullptr) return;
+  for (const PeerMessage& message : step.frame->messages) {
+    const auto* const disk = std::get_if<DiskNotice>(&message.message);
+    if (disk == nullptr) continue;
+    Remove(step.node.stalled_peers, step.frame->from);
+    if (disk->condition == DiskCondition::kStalled)
+      Insert(step.node.stalled_peers, step.frame->from);
   }
 }
 

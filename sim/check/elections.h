@@ -95,6 +95,7 @@ class Elections {
     Duration last_sync;
     std::vector<Seat> seats;
     std::vector<std::pair<NodeId, LinkSession>> links;
+    NodeSet stalled_peers;  // by their latest disk notices
     // When each leader of groups that sleep here last spoke for them, and each follower last agreed.
     absl::InlinedVector<std::pair<NodeId, MonoTime>, 8> leaders_awake;
     absl::InlinedVector<std::pair<NodeId, MonoTime>, 8> followers_awake;
@@ -110,6 +111,7 @@ class Elections {
 
   void NoteWrites(Node& node, const Input* input, const Effects& effects);
   void NoteLinks(Node& node, const Input& input);
+  static void NoteDisks(const StepOf& step);
   static void NoteBeats(const StepOf& step);
   void NoteSleep(const StepOf& step, const GroupView& view, Seat& seat);
   void NoteGrants(const StepOf& step, Seat& seat);

@@ -111,12 +111,14 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
          [&] {
            return absl::StrCat("campaigns for a leadership transfer while its disk is stalled");
          });
-  const bool ordered = step.frame != nullptr &&
-                       std::any_of(step.frame->messages.begin(), step.frame->messages.end(),
-                                   [&](const PeerMessage& message) {
-                                     return message.group == view.group &&
-                                            std::holds_alternative<TimeoutNow>(message.message);
-                                   });
+  // Under a stalled leader, another voter's request for a vote counts as an order.
+  const auto is_order = [&](const PeerMessage& message) {
+    return message.group == view.group &&
+           (std::holds_alternative<TimeoutNow>(message.message) ||
+            (std::holds_alternative<VoteRequest>(message.message) &&
+             Votes(view, step.frame->from) && IsAmong(step.node.stalled_peers, seat.heard.leader)));
+  };
+  const bool ordered = step.frame != nullptr && std::ranges::any_of(step.frame->messages, is_order);
   const auto could_win = [&](NodeId voter) {
     return voter == step.id ||
            (seat.role == Role::kPreCandidate && seat.asked.kind == VoteKind::kPreVote &&

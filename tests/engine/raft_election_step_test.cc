@@ -226,6 +226,30 @@ TEST(Rule11, ALeaderWhoseDiskStallsStepsDownOnceTheOthersProveFaster) {
   EXPECT_GE(f.replica().drops(DropReason::kDiskStalled), 1u);
 }
 
+TEST(Rule11, AFollowerReplacesAStalledLeaderOnceAnotherVoterHasLostIt) {
+  const auto campaigns = [](std::uint32_t voters, const std::vector<std::uint32_t>& stalled) {
+    Fixture f(voters);
+    f.From(2, f.Append(Term(1), At(0, 0), {Term(1)}));
+    f.Persist();
+    for (const std::uint32_t peer : stalled) {
+      f.Step(FrameReceived{
+          NodeId(peer), f.session(), {{kEveryGroup, DiskNotice{DiskCondition::kStalled}}}});
+    }
+    EXPECT_EQ(f.Group().role(), Role::kFollower);
+    f.From(3, VoteRequest{.term = Term(1),
+                          .kind = VoteKind::kPreVote,
+                          .proposed = Term(2),
+                          .campaign = Campaign(1),
+                          .last = {}});
+    return f.Group().role() == Role::kCandidate;
+  };
+  EXPECT_FALSE(campaigns(3, {}));
+  EXPECT_TRUE(campaigns(3, {2}));
+  EXPECT_FALSE(campaigns(3, {2, 3}));
+  EXPECT_TRUE(campaigns(5, {2, 4}));
+  EXPECT_FALSE(campaigns(5, {2, 4, 5}));
+}
+
 TEST(Rule11, APauseOfTheProcessIsNoStallOfTheDisk) {
   Fixture f;
   f.From(2, f.Append(Term(1), At(0, 0), {Term(1)}));
