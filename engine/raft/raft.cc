@@ -18,9 +18,11 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
 
 // After a restore that nobody has noticed, a node could lead a term that has had a leader, and the members would take two
 // different entries for the same. Only the other voters could tell it, so it may be so if there is none or one is unreachable.
+// Former members keep their entries too, and may return.
 bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term term_at_boot) {
   const Configuration& members = raft.configuration();
-  if (!members.HasVoterBesides(raft.self())) return members.Members().size() > 1;
+  if (!members.HasVoterBesides(raft.self()))
+    return members.Members().size() > 1 || raft.configuration_index() != Index();
   if (context.version < kClusterVersion7 || raft.log().TermAt(raft.commit()) > term_at_boot)
     return false;
   return std::ranges::any_of(members.Members(), [&](NodeId node) {
@@ -346,8 +348,8 @@ void Raft::BecomePreCandidate(StepContext& context) {
 void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
-  const bool skips =
-      last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_);
+  const bool skips = is_recovering() || (last_leader_ == NodeId() &&
+                                         MayHaveForgottenTerms(context, *this, term_at_boot_));
   const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());
