@@ -183,6 +183,8 @@ WatchHub::Watched& WatchHub::WatchedOf(const Context& context, GroupId group) {
   out.Varint(context.replica().self().value());
   out.Varint(context.replica().boot().value());
   out.Varint(++feeds_made_);
+  // A boot number repeats after a restore, or if the boot has ended before its first sync.
+  out.U64(static_cast<std::uint64_t>(context.now.wall.ns));
   changed_.insert(group);
   return namespaces_.emplace(group, Watched{{group, std::move(owner), reader_}}).first->second;
 }
