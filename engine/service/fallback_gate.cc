@@ -46,6 +46,8 @@ bool NamesLateWrites(const Replica& replica, GroupId group, const Payload& token
 KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request& request,
                       bool may_fall_back, const Payload& seen) {
   const Replica& replica = context.replica();
+  // Nothing is decided here any more, and the engine refuses the request at once.
+  if (replica.removal().is_removed()) return {};
   const auto* const execute = std::get_if<Execute>(&request);
   switch (scope.required_mode ? FallbackPhase::kOff
                               : replica.fallback().StatusOf(scope.group).phase) {
