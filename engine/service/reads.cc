@@ -61,11 +61,12 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
   SOMETIMES(!batch.members.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
-  // A token of a later era does not cover the late writes of an earlier one.
+  // A token of a later era does not cover the late writes of an earlier one. Fallback always shows the connection's own.
   const GroupId group = first.options.scope.group;
   if (!first.at_least.empty() && NamesLateWrites(context.replica(), group, first.at_least) &&
       MayAwaitLateWrites(context.replica(), group) &&
-      !NamesLateWrites(context.replica(), group, batch.request.token))
+      (first.options.kind == RequestKind::kFallbackRead ||
+       !NamesLateWrites(context.replica(), group, batch.request.token)))
     batch.request.token = first.at_least;
   std::size_t count = 0;
   std::size_t txns = 0;
