@@ -115,6 +115,7 @@ struct EraOut {
   std::optional<Collect> collect;   // to propose, if this node leads; it has no `end` yet
   std::uint64_t collect_rows = 0;   // how many rows it may remove
   std::optional<Release> release;   // to propose, if this node leads and has applied its whole log
+  bool has_hole = false;            // the release is to get rid of a damaged entry
   Index ready_for;                  // the waiting Raft entry that may now be applied; 0: none
   std::uint64_t refused_ahead = 0;  // entries too far ahead of cluster time
   std::uint64_t refused_space = 0;  // messages whose entries found no disk space

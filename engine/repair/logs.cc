@@ -147,6 +147,7 @@ void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
   if (group.incoming() || group.needs_state()) return;
   eras_.Run(context_, *SlotOf(log), [&](Era& era, EraContext& in) {
     era.trimmer().TrimByBytes(in, era.core(), {.bytes = 0, .lagging_bytes = 0});
+    in.out.has_hole = true;
     era.trimmer().TrimTo(in, era.logs(), log.origin, peer_start);
   });
 }

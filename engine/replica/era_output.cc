@@ -131,8 +131,9 @@ void PassEraOutputToRaft(ReplicaContext& context, Raft& raft, EraSlot& slot, Era
     step.out.Emit(FindWaste{group, era, slot.planned->upto, out.collect_rows});
   }
   // While a snapshot is being sent, the origin logs are kept, so that they continue it when it arrives.
+  // Its receiver would wait for a damaged entry for ever, but can skip a compacted one.
   if (out.release && raft.log().last().index == slot.era.state().applied() && raft.leads() &&
-      !raft.leadership()->view)
+      (!raft.leadership()->view || out.has_hole))
     raft.ProposeOwn(step, EntryKind::kRelease, Payload(Encode(*out.release)));
   if (out.ready_for != Index()) {
     raft.AllowApply(out.ready_for);
