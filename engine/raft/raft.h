@@ -274,6 +274,7 @@ class Raft {
   void RefuseWaitingState(StepContext& context);
   // The leader lacks entries that only states like this one hold. If its log also contradicts this one, this node campaigns.
   void KeepOwnBranch(StepContext& context);
+  bool has_lost_branch() const { return has_lost_branch_; }
   // The state machine may take this entry now; the outbox had told that it waits (`RaftEvents::Waiting`).
   void AllowApply(Index index);
   // Says something in the group's name: not before its term and vote are durable, nor before `after`.

@@ -253,6 +253,12 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
          });
 }
 
+bool LacksSealedEntries(const VersionVector& snapshot, const VersionVector& own) {
+  return own.sealed() && std::ranges::any_of(own.sealed()->ends.ends(), [&](const OriginEnd& end) {
+           return !snapshot.Holds({end.origin, end.place.seq});
+         });
+}
+
 // Whether this node's state is complete, and has entries that its log has compacted and the leader has skipped.
 // A log that the leader has sealed is missing from its vector too, but has no tip. With other members, two quorums need not meet.
 bool HasStateThatLeaderNeeds(const Raft& raft, const Era& era) {
@@ -292,6 +298,14 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   // Its rows would hide entries that may be only here.
   if (slot->era.forks().HasPeer(incoming.from)) return raft->RefuseWaitingState(context.step);
   const VersionVector& merged = incoming.name.merged;
+  // The cluster has lost a seal, and only this state has those entries: their logs are deleted.
+  if (raft->has_lost_branch() && incoming.phase == InstallPhase::kWaiting &&
+      LacksSealedEntries(merged, slot->era.logs().have())) {
+    raft->RefuseWaitingState(context.step);
+    if (raft->state_fault() == StateFault::kNone)
+      raft->DiscardState(context.step, StateFault::kDiverged);
+    return;
+  }
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {
     if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era) ||

@@ -137,7 +137,7 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time"},
     {Check::kOldClusterServes, "OLD-7",
      "after old disks may have lost writes, the healed cluster converges and serves again in time; "
-     "a member in an era that its leader's log lacks refuses requests instead"},
+     "a member with an era or a seal that its leader's log lacks refuses requests instead"},
 
     // ## State machine and sessions
     {Check::kExactlyOnce, "I-50",

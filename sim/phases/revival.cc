@@ -13,6 +13,13 @@ bool AreEqual(const StateMachine& a, const StateMachine& b) {
   return a.merged() == b.merged() && a.row_digest() == b.row_digest();
 }
 
+// A later era, or sealed entries, which no log has any more.
+bool HasMoreThan(const StateMachine& own, const StateMachine& leaders) {
+  if (own.mode().era != leaders.mode().era) return own.mode().era > leaders.mode().era;
+  return own.mode().mode == Mode::kEventual && own.merged().sealed() &&
+         !leaders.merged().Expanded().Covers(VersionVector(own.merged().sealed()).Expanded());
+}
+
 // Its disk is from before the other voters left, so it waits for nodes that no longer vote.
 bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   const auto raft_of = [group](const Machine& machine) {
@@ -26,23 +33,25 @@ bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   });
 }
 
-// A voter in an era that the leader's log lacks takes no entries, so it is as good as lost to a recovery that needs it.
-bool NeedsVoterOfLaterEra(const Machines& machines, const Raft& leader) {
-  const auto is_later = [&](NodeId voter) {
+// A voter with an era or a seal that the leader's log lacks takes no entries, so it is as good as lost to a recovery that needs it.
+bool NeedsVoterOnLostBranch(const Machines& machines, const Raft& leader) {
+  const StateMachine* const leaders =
+      machines[leader.self().value() - 1]->host()->machine(leader.group());
+  const auto is_on_lost_branch = [&](NodeId voter) {
     const Machine& machine = *machines[voter.value() - 1];
     const StateMachine* const state =
         machine.serving() ? machine.host()->machine(leader.group()) : nullptr;
-    return state != nullptr && state->mode().era > leader.mode().era &&
+    return state != nullptr && leaders != nullptr && HasMoreThan(*state, *leaders) &&
            state->applied().index <= leader.log().last().index &&
            !leader.log().Holds(state->applied());
   };
   const auto counts = [&](NodeId voter) {
     const Machine& machine = *machines[voter.value() - 1];
     const Raft* const raft = machine.serving() ? machine.replica()->group(leader.group()) : nullptr;
-    return !is_later(voter) && (raft == nullptr || !raft->is_recovering());
+    return !is_on_lost_branch(voter) && (raft == nullptr || !raft->is_recovering());
   };
   const NodeSet& voters = leader.configuration().incoming;
-  return std::ranges::any_of(voters, is_later) && !HasMajority(voters, counts);
+  return std::ranges::any_of(voters, is_on_lost_branch) && !HasMajority(voters, counts);
 }
 
 }  // namespace
@@ -57,14 +66,14 @@ const Raft* Revival::LeaderOf(GroupId group) const {
   return leader;
 }
 
-bool Revival::IsInLaterEra(NodeId node, const Raft& leader) const {
+bool Revival::IsOnLostBranch(NodeId node, const Raft& leader) const {
   const auto state_of = [&](NodeId one) {
     return At(one).serving() ? At(one).host()->machine(leader.group()) : nullptr;
   };
   const StateMachine* const own = state_of(node);
   const StateMachine* const leaders = state_of(leader.self());
   return own != nullptr && leaders != nullptr && leaders->applied() == leader.log().last() &&
-         own->mode().era > leaders->mode().era;
+         HasMoreThan(*own, *leaders) && !leader.log().Holds(own->applied());
 }
 
 std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const {
@@ -80,9 +89,9 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
       return absl::StrCat("group ", group.value(), ": ", NodeName(node), what);
     };
     if (raft == nullptr) return describe(" does not run it");
-    if (IsInLaterEra(node, leader)) {
+    if (IsOnLostBranch(node, leader)) {
       if (raft->state_fault() == StateFault::kDiverged) continue;
-      return describe(" serves an era that its leader's log lacks");
+      return describe(" serves a state that its leader's log lacks");
     }
     if (raft->is_recovering()) return describe(" is still recovering");
     if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
@@ -106,9 +115,9 @@ std::optional<std::string> Revival::Poll() {
     }
     for (Probe& probe : refused_probes_) {
       const Raft* const leader = LeaderOf(probe.group());
-      if (!probe.Poll() && leader != nullptr && IsInLaterEra(probe.node(), *leader))
+      if (!probe.Poll() && leader != nullptr && IsOnLostBranch(probe.node(), *leader))
         return absl::StrCat(NodeName(probe.node()),
-                            " has served an era that its leader's log lacks");
+                            " has served a state that its leader's log lacks");
     }
     return missing;
   }
@@ -118,7 +127,7 @@ std::optional<std::string> Revival::Poll() {
   for (const auto& one : At(system->self()).replica()->groups()) {
     const Raft* const leader = LeaderOf(one.first);
     if (leader == nullptr && HasRecoveringSoleVoter(machines_, one.first)) continue;
-    if (leader != nullptr && NeedsVoterOfLaterEra(machines_, *leader)) continue;
+    if (leader != nullptr && NeedsVoterOnLostBranch(machines_, *leader)) continue;
     leaders.push_back(leader);
     if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");
     if (std::optional<std::string> missing = FindLaggingMember(*leader)) return missing;
@@ -131,7 +140,7 @@ std::optional<std::string> Revival::Poll() {
         probes.emplace_back(At(voter), leader->group(), std::move(kinds),
                             static_cast<std::uint32_t>(probes_.size() + refused_probes_.size()));
       };
-      if (IsInLaterEra(voter, *leader)) {
+      if (IsOnLostBranch(voter, *leader)) {
         add(refused_probes_, {Probe::Kind::kWrite});
         add(refused_probes_, {Probe::Kind::kStaleRead});
       } else {

@@ -24,7 +24,7 @@ class Revival {
   // In the highest term; nullptr: none.
   const Raft* LeaderOf(GroupId group) const;
   // Whether the node's state is of an era that the leader's whole log does not reach.
-  bool IsInLaterEra(NodeId node, const Raft& leader) const;
+  bool IsOnLostBranch(NodeId node, const Raft& leader) const;
   std::optional<std::string> FindLaggingMember(const Raft& leader) const;
 
   Machines& machines_;
