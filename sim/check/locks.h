@@ -1,7 +1,7 @@
 // sim/check/locks.h — mutual exclusion of etcd's locks and elections.
 //
 // Model: a client holds a name from the response of its Lock or Campaign until it begins to release it, or until the end of its
-//   lease is committed. The keys and leases are those of the reference model.
+//   lease or a flush of its key is committed. The keys and leases are those of the reference model.
 // Reported ids: LOCK-1.
 #pragma once
 #include <cstdint>
@@ -26,7 +26,8 @@ class LockCheck {
 
   void OnAcquired(std::uint32_t client, Holder holder) { holders_[client] = std::move(holder); }
   void OnReleasing(std::uint32_t client) { holders_.erase(client); }
-  void Verify(const HistoryState& committed) const;
+  void Verify(const HistoryState& committed,
+              const std::map<std::int64_t, ModelRevision>& revisions) const;
 
  private:
   Verdicts& verdicts_;

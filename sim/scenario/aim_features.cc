@@ -95,7 +95,6 @@ void TurnFeaturesOn(AimedRunDraft& run) {
     run.Command("set_history", run.subject);
   } else if (run.dice.OneIn(10) && !run.settings.IsGiven("workload.connections.clients")) {
     run.settings.Set("workload.lock_clients", 3);
-    std::erase(run.scenario.aim.commands, "flush_namespace");  // it would free a held lock
   }
   if (run.dice.OneIn(12) && run.Allows({"set_quota"})) run.Command("set_quota", run.subject);
   if (run.dice.OneIn(20)) {

@@ -17,7 +17,7 @@ class LockChecks : public ::testing::Test {
   }
   std::string Found() {
     state_.rows = std::make_shared<KeyValues>(rows_);
-    check_.Verify(state_);
+    check_.Verify(state_, revisions_);
     return verdicts_.first().value_or(Violation()).id;
   }
 
@@ -25,6 +25,7 @@ class LockChecks : public ::testing::Test {
   LockCheck check_{verdicts_};
   HistoryState state_;
   KeyValues rows_;
+  std::map<std::int64_t, ModelRevision> revisions_;
 };
 
 TEST_F(LockChecks, ASecondHolderIsReported) {
@@ -35,6 +36,17 @@ TEST_F(LockChecks, ASecondHolderIsReported) {
 
 TEST_F(LockChecks, AHolderWithoutItsKeyIsReported) {
   rows_.clear();
+  EXPECT_EQ(Found(), "LOCK-1");
+}
+
+TEST_F(LockChecks, OnlyAFlushMayDeleteAHoldersKey) {
+  history::Change deletion;
+  deletion.is_delete = true;
+  deletion.row.key = "m/2";
+  revisions_[7] = {.rows = {}, .changes = {deletion}, .is_ordered = false};
+  rows_.clear();
+  EXPECT_EQ(Found(), "");
+  revisions_[7].is_ordered = true;
   EXPECT_EQ(Found(), "LOCK-1");
 }
 
