@@ -53,6 +53,12 @@ class GroupCheck {
     return version;
   }
 
+  // A retry that is answered without rows tells all writes of an entry the revision after the last one.
+  bool HaveOneReplyHead(const Operation& a, const Operation& b) const {
+    return shares_entries_ && IsWithoutRows(a) && IsWithoutRows(b) &&
+           a.completion->serial == b.completion->serial;
+  }
+
   // One change a revision, and later changes have later versions.
   void CheckRevisions() {
     struct Made {
@@ -73,7 +79,8 @@ class GroupCheck {
     for (std::size_t i = 0; i < made.size(); ++i) {
       // What a change without rows wrote, nobody was told: its revision leaves room for it.
       if (!IsWithoutRows(op(made[i].op))) claimed_.push_back(made[i].revision);
-      if (i > 0 && made[i].revision == made[i - 1].revision) {
+      if (i > 0 && made[i].revision == made[i - 1].revision &&
+          !HaveOneReplyHead(op(made[i - 1].op), op(made[i].op))) {
         return Find("revision", "two changes made one revision", made[i - 1].op, made[i].op);
       }
       const Version version = NewVersionOf(reply(made[i].op));

@@ -102,6 +102,22 @@ TEST(VersionCheck, RefusesACompareAndSetOfAnOldVersion) {
   EXPECT_EQ(RuleBroken(s), "version");
 }
 
+TEST(VersionCheck, OnlyWritesOfOneEntryWithoutRowsShareARevision) {
+  const auto is_accepted = [](const KvReply& reply, std::uint64_t serial) {
+    HandHistory s;
+    const OpId first = s.Invoke(1, KeyTxnOf(Put{"j", "a"}));
+    const OpId second = s.Invoke(2, KeyTxnOf(Put{"k", "b"}));
+    s.Ok(first, Told(ReplyStatus::kOk, 2, {}), 5);
+    s.Ok(second, reply, serial);
+    History history = s.history();
+    history.header.shares_entries = true;
+    return !CheckVersions(history, nullptr);
+  };
+  EXPECT_TRUE(is_accepted(Told(ReplyStatus::kOk, 2, {}), 5));
+  EXPECT_FALSE(is_accepted(Told(ReplyStatus::kOk, 2, {}), 6));
+  EXPECT_FALSE(is_accepted(Wrote("k", 5, 2), 5));
+}
+
 TEST(VersionCheck, RefusesARefusalWithoutReason) {
   HandHistory s;
   s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
