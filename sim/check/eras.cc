@@ -145,12 +145,6 @@ void Eras::OnCommitted(GroupId number, const ModeState& mode, Index index, const
   if (group == groups_.end()) return;
   EraCoverage& coverage = group->second.coverage;
   coverage.OnCommitted(mode.era, mode.phase > Phase::kPredrain, index, entry);
-  // A member that lacks a sealed log may decide on a snapshot, and get the entries before its request leaves.
-  if (entry.kind == EntryKind::kRelease) {
-    const VersionVector sealed = coverage.sealed();
-    const auto is_everywhere = [&](const OriginAt& end) { return AllHold(group->first, end); };
-    if (!std::ranges::all_of(sealed.origins(), is_everywhere)) ever_lacked_.insert(number);
-  }
   // What a Raft entry needs passes the fence.
   if (mode.phase > Phase::kPredrain) fences_.OnStateSent(number, mode.era, coverage.needed());
 }

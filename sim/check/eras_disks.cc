@@ -490,6 +490,9 @@ void Eras::OnDurable(NodeId id, PersistSeq upto) {
       node.skipped.erase(one.era);
       std::erase_if(node.writing, [&](const auto& log) { return log.first == one.era; });
     } else {
+      // A member that lacks a sealed log may decide on a snapshot, and get the entries before its request leaves.
+      if (SealedAt(one.era, kAllApplied).Of(one.origin) > node.durable[one.era].Of(one.origin))
+        ever_lacked_.insert(one.era.group);
       node.durable[one.era].Raise(one.origin, one.last);
     }
     node.pending.pop_front();
