@@ -150,8 +150,10 @@ bool OwnWritesCheck::HasRival(const Case& c) {
   const std::span<const LateModel::Touch> touches = TouchesOf(c.model, c.write.key);
   const auto is_rival = [&](const LateModel::Touch& touch) {
     if (touch.version <= seen) return false;
+    // The cut can have a later boot of the node, which need not have seen this write.
     if (touch.kind == TouchKind::kEventual)
-      return touch.version.era != made.era || touch.version.origin != made.origin;
+      return touch.version > made || touch.version.era != made.era ||
+             touch.version.origin != made.origin;
     // A refresh of a key that the node has deleted, without seeing the result, finds nothing.
     return OwnSubmission(c, touch) == nullptr ||
            (c.write.is_refresh && touch.kind == TouchKind::kDelete);
