@@ -232,8 +232,11 @@ void FallbackCheck::OnReply(NodeId node, GroupId group, RequestKind kind, const 
   verdicts_.Expect(Check::kFallbackResult, is_durable, [&] {
     return where() + "shows or acknowledges a fallback write that is not on its disk";
   });
-  if (log == nullptr || !writes) return;
+  if (log == nullptr) return;
   Logged& logged = log->entries[seq.value() - 1];
+  // A crash has taken its acknowledgement, but from now on a client relies on it.
+  if (log->is_closed && logged.acknowledged_at == 0) logged.acknowledged_at = verdicts_.event();
+  if (!writes) return;
   if (!std::exchange(logged.awaits_reply, false))
     return;  // the batch has only refreshed absent keys
   logged.acknowledged_at = std::max<std::uint64_t>(verdicts_.event(), 1);
