@@ -20,10 +20,13 @@ bool MayBeBehind(const GroupStep& step, const OpenRequest& open) {
   Decode(request.token.bytes(), token);
   if (token.era > step.before.standing.era || request.min_epoch > step.before.standing.epoch)
     return true;
-  // A strong era can lack only late writes, which a token names by their origins.
+  // A strong era can lack only late writes: those that a token names by their origins, or the node's own of an earlier era.
+  const auto is_earlier = [&](const LateLogId& log) { return log.era < step.raft.mode().era; };
   if (step.era == nullptr)
     return std::ranges::any_of(token.seen.origins(),
-                               [](const OriginAt& at) { return at.origin != OriginId(); });
+                               [](const OriginAt& at) { return at.origin != OriginId(); }) ||
+           (!request.require_mode &&
+            std::ranges::any_of(step.replica.late().IdsOf(request.group), is_earlier));
   if (step.now.mono < open.deadline) return false;
   // These wait for more than their token. In another step, the entries may just have arrived.
   if (request.read_level == ReadLevel::kQuorum || RefreshesKeys(request) ||
