@@ -464,8 +464,15 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
     if (told != nullptr && std::holds_alternative<VersionOp>(c.txn.then.back()))
       Expect(Check::kEventualResult, told->results.back().version == write->version, c,
              "its entry has another version");
+    // A Unix time depends on the wall clock, which may have been set while the write was pending.
+    const auto is_by_earlier_clock = [&](const std::string& of) {
+      const auto earlier =
+          RunReferenceTxn(c.txn, {}, {.clock = {c.result.started_ms, c.submitted.offset_ms}})
+              .writes.at(of);
+      return earlier && write->expiry_ms == earlier->expiry_ms;
+    };
     if (row->expiry_ms != 0 && !write->is_retimed)
-      Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms, c,
+      Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms || is_by_earlier_clock(key), c,
              "its entry has another expiry time");
   }
   Settle(c, {WriteFate::Kind::kEventual});

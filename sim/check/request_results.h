@@ -38,6 +38,7 @@ struct SubmittedRequest {
   std::uint64_t earliest_ms = 0;
   std::uint64_t latest_ms = 0;
   bool has_watched_keys = false;
+  std::int64_t offset_ms = 0;  // of its TxnClock, when it was submitted
   // Of a procedure: its latest run, and its place in that round.
   std::function<std::pair<const RoundRun*, std::size_t>()> last_run = {};
 

@@ -405,6 +405,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
                              .timeout_at = now.mono + options_.request_timeout,
                              .earliest_ms = ClusterTimeMs(now),
                              .latest_ms = ClusterTimeMs(now),
+                             .offset_ms = service::ClockOf(host_->replica(), now).offset_ms,
                              .id = data.id,
                              .is_below_version4 = version < kClusterVersion4,
                              .is_clock_verified = host_->replica().clock().verified()};
