@@ -138,6 +138,8 @@ class Eras {
   void OnStateAsked(NodeId node, GroupId group);
   // Somebody was given the state of a node whose row it was.
   bool IsPassedOn(GroupId group) const { return passed_on_.contains(group); }
+  // Whether no member of the era is sure to have the right rows.
+  bool IsSpoiledEverywhere(EraId era) const;
   // Whether the node may hold a row that a fault changed.
   bool IsSpoiled(NodeId node, GroupId group) const;
   void OnLeft(NodeId node, GroupId group, const EraGossip& gossip);
@@ -285,6 +287,7 @@ class Eras {
     std::map<RequestId, Asked> asked;
     std::map<RequestId, std::pair<GroupId, Payload>> early_writes;
     std::set<GroupId> spoiled;
+    std::set<GroupId> copied;  // it has installed a state since a spoiled one was sent
     bool lost_map = false;
     std::set<GroupId> stalled;     // it has found out itself
     Duration offset{};             // of the date from the monotonic clock

@@ -527,7 +527,19 @@ void Eras::OnSpoiled(NodeId id, GroupId group) {
   ever_spoiled_.insert(group);
 }
 
-void Eras::OnMapReplaced(NodeId id, GroupId group) { nodes_[id].spoiled.erase(group); }
+void Eras::OnMapReplaced(NodeId id, GroupId group) {
+  nodes_[id].spoiled.erase(group);
+  if (IsPassedOn(group)) nodes_[id].copied.insert(group);
+}
+
+bool Eras::IsSpoiledEverywhere(EraId era) const {
+  if (!IsPassedOn(era.group) || !IsKnown(era) || groups_.at(era).members.empty()) return false;
+  return std::ranges::all_of(groups_.at(era).members.back().Members(), [&](NodeId member) {
+    const auto node = nodes_.find(member);
+    return node == nodes_.end() || IsAbsent(member, era) ||
+           node->second.spoiled.contains(era.group) || node->second.copied.contains(era.group);
+  });
+}
 
 void Eras::OnSaying(NodeId id, GroupId group, const EraGossip& gossip) {
   const auto* have = std::get_if<EraHave>(&gossip.message);

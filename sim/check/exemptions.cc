@@ -49,6 +49,9 @@ constexpr Exemption kExemptions[] = {
     {kFault, "unnoticed-loss", "cluster", kClusterChecks,
      "A lying sync, or an image that is damaged or older than cluster version 7, lost synced "
      "data."},
+    {kFault, "wrong-row-everywhere", "cluster", kClusterChecks,
+     "An era ends after snapshots have given every member a row that a fault changed without a "
+     "trace."},
     {kRule, "restored-node", "the entries of a node, in the eras in which it was restored",
      "SW-3 SW-17 STEP-5 MEMBER-3",
      "It has forgotten its promises and its fence, and perhaps its removal. SW-16 and LATE-3 check "

@@ -30,6 +30,7 @@ enum class Exempt : std::uint8_t {
   kLostQuorum,
   kLastCopy,
   kUnnoticedLoss,
+  kWrongRowEverywhere,
 };
 
 struct Exemption {

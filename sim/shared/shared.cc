@@ -92,6 +92,9 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
   if (!run_config.checks.invariants) return;
   serial.SetBases([this](GroupId group, std::uint32_t era, Index at, const VersionVector& cut,
                          std::uint64_t date_ms) {
+    if (invariants.eras().IsSpoiledEverywhere({group, era}))
+      Grant(Exempt::kWrongRowEverywhere, kEveryGroup,
+            "every member may have a row that a fault has changed");
     invariants.dates().OnEnded({group, era}, date_ms);
     return invariants.eras().OnEnded({group, era}, at, cut);
   });
