@@ -60,7 +60,8 @@ void Raft::OnVoteRequest(StepContext& context, NodeId from, const VoteRequest& r
   if (request.kind < VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
     SOMETIMES(request.kind == VoteKind::kPreVote, "prevote.refused_for_leader");
     refuse(DropReason::kHasLeader);
-    if (configuration().IsVoter(from) && CouldReplaceStalledLeader(context, *this))
+    if (request.term >= hard_.term && configuration().IsVoter(from) &&
+        CouldReplaceStalledLeader(context, *this))
       OnTimeoutNow(context, leader_);
     return;
   }
