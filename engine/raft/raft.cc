@@ -31,6 +31,12 @@ bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term te
   });
 }
 
+// Such a voter may have given its vote in the next term before.
+bool HasRecoveringVoter(const Raft& raft) {
+  const auto* const pre_vote = std::get_if<Candidacy>(&raft.role_state());
+  return raft.is_recovering() || (pre_vote != nullptr && !pre_vote->recovering.empty());
+}
+
 // Skips a random number of terms. The key is the time, because a restore also repeats boot numbers.
 Term UnusedTerm(const StepContext& context, const Raft& raft) {
   constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
@@ -348,8 +354,9 @@ void Raft::BecomePreCandidate(StepContext& context) {
 void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
-  const bool skips = is_recovering() || (last_leader_ == NodeId() &&
-                                         MayHaveForgottenTerms(context, *this, term_at_boot_));
+  const bool skips =
+      HasRecoveringVoter(*this) ||
+      (last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_));
   const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());

@@ -27,6 +27,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
   view.needs_snapshot = raft.needs_state();
   view.is_recovering = raft.hard_state().is_recovering;
+  view.has_recovering_voter = HasRecoveringVoter(raft);
   view.wakeup = raft.next_wakeup();
   view.handing_over = false;
   view.peers.clear();
@@ -62,6 +63,12 @@ NodeView ViewOf(const Replica& replica) {
   return {.stopped = replica.stopped(),
           .requests_under_way = replica.requests_under_way(),
           .is_repairing_log = replica.log_repair().is_active()};
+}
+
+bool HasRecoveringVoter(const Raft& raft) {
+  const auto* const candidacy = std::get_if<Candidacy>(&raft.role_state());
+  return raft.hard_state().is_recovering ||
+         (candidacy != nullptr && !candidacy->recovering.empty());
 }
 
 }  // namespace quorate::sim

@@ -52,6 +52,7 @@ struct GroupView {
   bool has_lost_state = false;
   bool needs_snapshot = false;
   bool is_recovering = false;  // from an old copy of its disk
+  bool has_recovering_voter = false;
 
   MonoTime wakeup = kNever;  // when it wants to be called at the latest; kNever: nothing is known
 
@@ -75,5 +76,8 @@ struct NodeView {
 // Fills `view` in place, so that its memory serves again.
 void ViewOf(const Raft& raft, GroupView& view);
 NodeView ViewOf(const Replica& replica);
+
+// Whether it is recovering itself, or a voter has said so in its campaign.
+bool HasRecoveringVoter(const Raft& raft);
 
 }  // namespace quorate::sim

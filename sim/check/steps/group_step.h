@@ -48,6 +48,7 @@ struct ReplicaBefore {
   Standing standing;
   quorate::Phase phase = quorate::Phase::kSteady;
   NodeId witness;
+  bool has_recovering_voter = false;  // in its campaign
 };
 
 struct GroupStep {

@@ -32,7 +32,11 @@ void CheckSkippedTerms(const GroupStep& step) {
   const auto is_unreachable = [&](NodeId node) {
     return node != raft.self() && members.IsVoter(node) && !step.replica.IsLinkedWith(node);
   };
-  kLeadershipRule(step, std::ranges::any_of(members.Members(), is_unreachable),
+  bool has_recovering_voter = step.before.has_recovering_voter;
+  step.Received<VoteReply>(
+      [&](const VoteReply& reply) { has_recovering_voter |= reply.is_recovering; });
+  kLeadershipRule(step,
+                  has_recovering_voter || std::ranges::any_of(members.Members(), is_unreachable),
                   "skips terms, although it is linked with all voters");
 }
 

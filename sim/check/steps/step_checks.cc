@@ -1,6 +1,7 @@
 #include "sim/check/steps/step_checks.h"
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/group_view.h"
 #include "sim/check/steps/collection_rules.h"
 #include "sim/check/steps/eventual_rules.h"
 #include "sim/check/steps/leadership_rules.h"
@@ -40,7 +41,8 @@ ReplicaBefore SummaryOf(const Raft& raft) {
           .applied = raft.applied(),
           .standing = StandingOf(raft.mode()),
           .phase = raft.mode().phase,
-          .witness = raft.rows_of()};
+          .witness = raft.rows_of(),
+          .has_recovering_voter = HasRecoveringVoter(raft)};
 }
 
 // kEveryGroup: it names none.
