@@ -275,6 +275,8 @@ class Raft {
   // The leader lacks entries that only states like this one hold. If its log also contradicts this one, this node campaigns.
   void KeepOwnBranch(StepContext& context);
   bool has_lost_branch() const { return has_lost_branch_; }
+  // The leader's log or state lacks what is committed here.
+  void OnCommittedEntriesLost(StepContext& context);
   // The state machine may take this entry now; the outbox had told that it waits (`RaftEvents::Waiting`).
   void AllowApply(Index index);
   // Says something in the group's name: not before its term and vote are durable, nor before `after`.
@@ -458,7 +460,6 @@ class Raft {
   void NoteRecovery(StepContext& context, Progress& peer, bool is_recovering);
   void DoubtWrites(const StepContext& context) { writes_doubted_at_ = context.now.mono; }
   bool ContradictsCommitted(const AppendRequest& request) const;
-  void OnCommittedEntriesLost(StepContext& context);
 
   // ---- invariants.cc --------------------------------------------------------------------------------------
   void CheckInvariants() const;

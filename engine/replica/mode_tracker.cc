@@ -253,10 +253,25 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
          });
 }
 
-bool LacksSealedEntries(const VersionVector& snapshot, const VersionVector& own) {
-  return own.sealed() && std::ranges::any_of(own.sealed()->ends.ends(), [&](const OriginEnd& end) {
-           return !snapshot.Holds({end.origin, end.place.seq});
-         });
+// A replica whose sealed entries the cluster has lost keeps its rows, and stops serving.
+bool RefusesForLostSeal(StepContext& step, Raft& raft, EraSlot& slot) {
+  const Incoming& incoming = *raft.incoming();
+  const VersionVector& merged = incoming.name.merged;
+  const LogSet& logs = slot.era.logs();
+  if (raft.state_fault() == StateFault::kLost) slot.lost_seal = {};
+  if (incoming.phase != InstallPhase::kWaiting) return slot.lost_seal.StillLacks(merged);
+  // In one history, only a snapshot from before a seal lacks it.
+  const bool should_have_seal =
+      raft.has_lost_branch() || incoming.name.entry.index >= logs.have().seal();
+  if (!should_have_seal || !slot.lost_seal.Lacks(merged, logs.have())) return false;
+  raft.OnCommittedEntriesLost(step);
+  // If the leader also lacks compacted entries, it is going to need this state (`Raft::KeepOwnBranch`).
+  const bool may_be_needed = std::ranges::any_of(logs.all(), [&](const auto& one) {
+    return !merged.Holds({one.first, one.second.dropped().seq});
+  });
+  if (!may_be_needed && raft.state_fault() == StateFault::kNone)
+    raft.DiscardState(step, StateFault::kDiverged);
+  return true;
 }
 
 // Whether this node's state is complete, and has entries that its log has compacted and the leader has skipped.
@@ -296,16 +311,9 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     eras_.Start(context, *slot);
   }
   // Its rows would hide entries that may be only here.
-  if (slot->era.forks().HasPeer(incoming.from)) return raft->RefuseWaitingState(context.step);
+  if (slot->era.forks().HasPeer(incoming.from) || RefusesForLostSeal(context.step, *raft, *slot))
+    return raft->RefuseWaitingState(context.step);
   const VersionVector& merged = incoming.name.merged;
-  // The cluster has lost a seal, and only this state has those entries: their logs are deleted.
-  if (raft->has_lost_branch() && incoming.phase == InstallPhase::kWaiting &&
-      LacksSealedEntries(merged, slot->era.logs().have())) {
-    raft->RefuseWaitingState(context.step);
-    if (raft->state_fault() == StateFault::kNone)
-      raft->DiscardState(context.step, StateFault::kDiverged);
-    return;
-  }
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {
     if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era) ||

@@ -93,7 +93,8 @@ constexpr Exemption kExemptions[] = {
      "split",
      "OLD-7",
      "Each can stop a namespace by itself, no node believes a member without the cluster's "
-     "ID, no peer can vouch for a sole voter, and a voter in a later era helps no recovery."},
+     "ID, no peer can vouch for a sole voter, a voter on a lost branch helps no recovery, and two "
+     "branches that have compacted cannot merge."},
     {kRule, "unrecorded-writes", "runs in which programs write", "LIN-4 LIN-5 CONN-*",
      "These checks have to know every write."},
 };

@@ -20,6 +20,32 @@ bool HasMoreThan(const StateMachine& own, const StateMachine& leaders) {
          !leaders.merged().Expanded().Covers(VersionVector(own.merged().sealed()).Expanded());
 }
 
+// Whether each voter lacks an entry that another one has merged, and that no log has any more.
+bool IsEveryStateIncomplete(const Machines& machines, GroupId group) {
+  std::vector<const LogSet*> replicas;
+  for (const auto& machine : machines) {
+    const Era* const era = machine->serving() ? machine->replica()->era(group) : nullptr;
+    const Raft* const raft = machine->serving() ? machine->replica()->group(group) : nullptr;
+    if (raft == nullptr || !raft->configuration().IsVoter(machine->id())) continue;
+    if (era == nullptr || !raft->needs_state()) return false;
+    replicas.push_back(&era->logs());
+  }
+  VersionVector all;
+  for (const LogSet* const logs : replicas) all.Join(logs->merged().Expanded());
+  const auto is_in_a_log = [&](WriterId writer, OriginSeq seq) {
+    return std::ranges::any_of(replicas, [&](const LogSet* logs) {
+      const auto log = logs->all().find(writer);
+      return log != logs->all().end() && log->second.dropped().seq < seq &&
+             seq <= log->second.last().seq;
+    });
+  };
+  return !replicas.empty() && std::ranges::all_of(replicas, [&](const LogSet* logs) {
+    return std::ranges::any_of(all.origins(), [&, merged = logs->merged()](const OriginAt& at) {
+      return !merged.Holds(at) && !is_in_a_log(at.origin, Next(merged.Of(at.origin)));
+    });
+  });
+}
+
 // Its disk is from before the other voters left, so it waits for nodes that no longer vote.
 bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   const auto raft_of = [group](const Machine& machine) {
@@ -55,6 +81,19 @@ bool NeedsVoterOnLostBranch(const Machines& machines, const Raft& leader) {
 }
 
 }  // namespace
+
+Revival::Revival(Machines& machines) : machines_(machines) {
+  for (const auto& machine : machines) {
+    if (!machine->serving()) continue;
+    for (const auto& one : machine->replica()->groups()) {
+      const StateMachine* const state =
+          one.first == kSystemGroup ? nullptr : machine->host()->machine(one.first);
+      if (state != nullptr && state->mode().mode == Mode::kEventual && state->merged().sealed())
+        sealed_[{machine->id(), one.first, state->mode().era}] =
+            VersionVector(state->merged().sealed()).Expanded();
+    }
+  }
+}
 
 const Raft* Revival::LeaderOf(GroupId group) const {
   const Raft* leader = nullptr;
@@ -99,6 +138,9 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
     const StateMachine* const state = At(node).host()->machine(group);
     if (state == nullptr || leaders_state == nullptr || !AreEqual(*state, *leaders_state))
       return describe(" has another state than its leader");
+    const auto sealed = sealed_.find({node, group, state->mode().era});
+    if (sealed != sealed_.end() && !state->merged().Expanded().Covers(sealed->second))
+      return describe(" has lost entries that it had sealed");
   }
   return std::nullopt;
 }
@@ -127,6 +169,7 @@ std::optional<std::string> Revival::Poll() {
   for (const auto& one : At(system->self()).replica()->groups()) {
     const Raft* const leader = LeaderOf(one.first);
     if (leader == nullptr && HasRecoveringSoleVoter(machines_, one.first)) continue;
+    if (IsEveryStateIncomplete(machines_, one.first)) continue;
     if (leader != nullptr && NeedsVoterOnLostBranch(machines_, *leader)) continue;
     leaders.push_back(leader);
     if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");

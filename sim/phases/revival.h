@@ -5,8 +5,10 @@
 //   A member whose state is of a later era than the leader's cannot go back, and has to refuse requests instead.
 #pragma once
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "sim/phases/probe.h"
 
@@ -14,7 +16,7 @@ namespace quorate::sim {
 
 class Revival {
  public:
-  explicit Revival(Machines& machines) : machines_(machines) {}
+  explicit Revival(Machines& machines);
 
   // Returns what it still waits for.
   std::optional<std::string> Poll();
@@ -23,11 +25,13 @@ class Revival {
   Machine& At(NodeId node) const { return *machines_[node.value() - 1]; }
   // In the highest term; nullptr: none.
   const Raft* LeaderOf(GroupId group) const;
-  // Whether the node's state is of an era that the leader's whole log does not reach.
+  // Whether the node's state has an era or a seal that the leader's whole log does not reach.
   bool IsOnLostBranch(NodeId node, const Raft& leader) const;
   std::optional<std::string> FindLaggingMember(const Raft& leader) const;
 
   Machines& machines_;
+  std::map<std::tuple<NodeId, GroupId, std::uint32_t>, VersionVector>
+      sealed_;  // by era, at the start
   bool has_converged_ = false;
   std::list<Probe> probes_;
   std::list<Probe> refused_probes_;  // none of them may be served
