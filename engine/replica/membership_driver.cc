@@ -5,6 +5,7 @@
 
 #include "engine/eventual/era_members.h"
 #include "engine/late/entry.h"
+#include "engine/replica/removal.h"
 #include "engine/replica/status.h"
 
 namespace quorate {
@@ -77,7 +78,8 @@ bool IsLateStateCurrent(const Raft& raft) {
 }
 
 bool MustDrainFirst(const ReplicaContext& context, const Raft& raft, NodeId node) {
-  if (IsPermanentlyLost(context, raft, node)) return false;
+  // A removed node delivers nothing, even if a namespace has taken it back.
+  if (IsPermanentlyLost(context, raft, node) || Removal::IsFinal(context, node)) return false;
   SOMETIMES(MayHoldLateWrites(raft.late(), node), "members.waited_for_late_writes");
   return !IsLateStateCurrent(raft) || MayHoldLateWrites(raft.late(), node);
 }

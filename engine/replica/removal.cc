@@ -6,16 +6,20 @@
 
 namespace quorate {
 
-void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, NodeId peer) {
+bool Removal::IsFinal(const ReplicaContext& context, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
   if (catalogue.version() < kClusterVersion4 || catalogue.members().empty() ||
-      catalogue.members().contains(peer))
-    return;
-  const OriginId origin = catalogue.OriginOf(peer, kFirstIncarnation);
+      catalogue.members().contains(node))
+    return false;
   // A node leaves the system group last, and can be added again until then.
   const Raft& system = context.groups.at(kSystemGroup);
-  if (origin == OriginId() || system.ConfigurationAt(system.applied()).configuration.IsMember(peer))
-    return;
+  return catalogue.OriginOf(node, kFirstIncarnation) != OriginId() &&
+         !system.ConfigurationAt(system.applied()).configuration.IsMember(node);
+}
+
+void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, NodeId peer) {
+  if (!IsFinal(context, peer)) return;
+  const OriginId origin = context.catalogue.OriginOf(peer, kFirstIncarnation);
   RemovalNotice notice;
   for (const auto& [key, slot] : eras.slots()) {
     const VersionVector& have = slot.era.logs().have();

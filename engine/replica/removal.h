@@ -17,6 +17,8 @@ class Removal {
  public:
   explicit Removal(const Recovered& recovered) : is_removed_(recovered.is_removed) {}
 
+  // Whether the node was removed, and that cannot be cancelled.
+  static bool IsFinal(const ReplicaContext& context, NodeId node);
   // Sends the peer a notice if it was removed.
   static void NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, NodeId peer);
   // Returns whether this node did not know of its removal before.
