@@ -259,7 +259,7 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
       logs.step().now.mono - hole.found_at < WaitForEntries(logs.step().options))
     return;
 
-  const std::uint64_t in_own_state = logs.BoundsOf(log)->in_state;
+  const std::uint64_t in_own_state = logs.LastUnneeded(log);
   std::uint64_t in_peer_state = 0;
   OriginPlace peer_start;                     // the latest one that this node can compact to
   bool is_lacked = hole.hopeless_rounds > 0;  // each such round clears the replies

@@ -36,6 +36,13 @@ std::optional<LogBounds> Logs::BoundsOf(const LogId& log) const {
                    has_state && slot->era.state().has_state() ? origin.merged().value() : 0};
 }
 
+std::uint64_t Logs::LastUnneeded(const LogId& log) const {
+  const std::uint64_t in_state = BoundsOf(log).value_or(LogBounds()).in_state;
+  if (log.is_raft() || in_state == 0) return in_state;
+  const OriginSeq redo = SlotOf(log)->era.state().coverage().RedoOf(log.origin);
+  return redo == OriginSeq() ? in_state : redo.value() - 1;
+}
+
 LogPosition Logs::PositionOf(const LogId& log, std::uint64_t number) const {
   const Term term = log.is_raft() ? raft(log).log().TermAt(Index(number)).value_or(Term()) : Term();
   return {log.era, log.origin, number, term};

@@ -51,6 +51,8 @@ class Logs {
   std::vector<LogId> All() const;
   // nullopt: this node has no such log.
   std::optional<LogBounds> BoundsOf(const LogId& log) const;
+  // The last entry that this node's state has, and need not merge again (engine/eventual/coverage.h).
+  std::uint64_t LastUnneeded(const LogId& log) const;
   // Requires: a Raft log contains the entry; an origin log need not.
   LogPosition PositionOf(const LogId& log, std::uint64_t number) const;
   // Where an origin log starts.
