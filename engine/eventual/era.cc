@@ -289,14 +289,25 @@ void Era::OnMerged(EraContext& context, WriterId origin, OriginSeq upto, Digest 
 void Era::OnLogRead(EraContext& context, WriterId origin, const OriginPlace& before,
                     const std::vector<OriginEntry>& entries) {
   if (!core_.feed.EndRead(origin, before.seq) || entries.empty()) return;
+  MergeRead(context, {origin, before.seq}, entries);
+  sender_.OnLogRead(context, core_, origin, before, entries);
+}
+
+void Era::OnReadPastGap(EraContext& context, OriginAt at, const OriginEntry& entry) {
+  const OriginSeq before(at.seq.value() - 1);
+  if (core_.feed.NextOf(at.origin, core_.logs.at(at.origin), core_.state) != at.seq) return;
+  if (!core_.state.has_state() || !core_.feed.EndRead(at.origin, before)) return;
+  MergeRead(context, {at.origin, before}, std::span(&entry, 1));
+}
+
+void Era::MergeRead(EraContext& context, OriginAt before, std::span<const OriginEntry> entries) {
   if (!core_.state.is_ready()) {  // they were appended in a former boot
     EventualWrites writes;
     for (const OriginEntry& entry : entries) {
       if (DecodeWrites(entry.payload.bytes(), writes)) core_.removable.OnEntry(entry.stamp, writes);
     }
   }
-  core_.feed.MergeRead(context, core_.logs, core_.state, {origin, before.seq}, entries);
-  sender_.OnLogRead(context, core_, origin, before, entries);
+  core_.feed.MergeRead(context, core_.logs, core_.state, before, entries);
 }
 
 void Era::NoteRows(std::optional<Digest> rows, Index applied) {

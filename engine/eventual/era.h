@@ -83,6 +83,8 @@ class Era {
   // `before`: the place before the first of `entries`.
   void OnLogRead(EraContext& context, WriterId origin, const OriginPlace& before,
                  const std::vector<OriginEntry>& entries);
+  // The entry is intact, but the place before it is unknown. That is enough to merge it, though not to send it.
+  void OnReadPastGap(EraContext& context, OriginAt at, const OriginEntry& entry);
   // The state has applied this Raft entry, and has these rows; nullopt: it is being replaced.
   void NoteRows(std::optional<Digest> rows, Index applied);
   void OnCoverage(const Coverage& coverage);
@@ -122,6 +124,7 @@ class Era {
   friend bool operator==(const Era&, const Era&) = default;
 
  private:
+  void MergeRead(EraContext& context, OriginAt before, std::span<const OriginEntry> entries);
   void OnReport(EraContext& context, const PeerReport& peer, const EraHave& report);
   void OnDiverged(EraContext& context);
   void CheckGate(EraContext& context);

@@ -34,6 +34,8 @@ class MergeFeed {
   bool EndRead(WriterId origin, OriginSeq before);
   // The read has failed, and may be started again.
   void RetryRead(WriterId origin) { reading_.erase(origin); }
+  // The entry to merge next; 0: a merge is in flight.
+  OriginSeq NextOf(WriterId origin, const OriginLog& log, const LocalState& state);
   // Merges entries that were read, if they are the next ones. Requires: there are some.
   void MergeRead(EraContext& context, const LogSet& logs, const LocalState& state, OriginAt before,
                  std::span<const OriginEntry> entries);
@@ -43,8 +45,6 @@ class MergeFeed {
  private:
   void Merge(EraContext& context, const LogSet& logs, OriginAt first,
              std::span<const OriginEntry> entries);
-  // The entry to merge next; 0: a merge is in flight.
-  OriginSeq NextOf(WriterId origin, const OriginLog& log, const LocalState& state);
 
   std::map<WriterId, OriginSeq> handed_out_;     // the end of the last merge
   std::map<WriterId, OriginSeq> reading_;        // the first entry of the read in flight

@@ -141,6 +141,9 @@ void Logs::ReadPastGap(const LogId& log, const GapAnchor& anchor) const {
       era.OnLogRead(in, log.origin, tip, {*anchor.entry});
     });
   }
+  eras_.Run(context_, slot, [&](Era& era, EraContext& in) {
+    era.OnReadPastGap(in, {log.origin, anchor.place.seq}, *anchor.entry);
+  });
 }
 
 void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {

@@ -73,7 +73,7 @@ class Logs {
   // Lets replication and the state machine repeat their failed reads.
   void RetryReads(const LogId& log) const;
   // Reading an origin's entry needs the place before it, which is stored with the previous entry. If that one is unreadable, a peer
-  // whose log ends there supplies the place. The log need not exist.
+  // whose log ends there supplies the place. A merge does without it. The log need not exist.
   void ReadPastGap(const LogId& log, const GapAnchor& anchor) const;
   // Compacts what the state store holds. `peer_start`: a peer has compacted this origin log up to there.
   void Compact(const LogId& log, const OriginPlace& peer_start) const;
