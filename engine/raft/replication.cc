@@ -263,7 +263,10 @@ void Raft::SendWhatIsDue(StepContext& context, Leader& leader, Progress& peer) {
     BecomeSnapshotting(context, leader, peer);
   if (peer.needs_state && peer.state != ProgressState::kSnapshot)
     RequestChunk(context, leader, peer);
-  if (waits && peer.state != ProgressState::kSnapshot) return;
+  // A voter on an old disk may be needed to commit that end. It gets the log, and asks for a state if it cannot apply it.
+  const bool may_be_needed =
+      context.version >= kClusterVersion6 && configuration().IsVoter(peer.node);
+  if (waits && !may_be_needed && peer.state != ProgressState::kSnapshot) return;
   switch (peer.state) {
     case ProgressState::kSnapshot:
       return RequestChunk(context, leader, peer);
