@@ -51,6 +51,20 @@ struct ReplicaBefore {
   bool has_recovering_voter = false;  // in its campaign
 };
 
+// One step fires the timers of a limited number of groups, and the steps for the others are due at once.
+class OverdueTimer {
+ public:
+  // Call after each Wakeup that the timer has outlasted.
+  bool MayWait(const Replica& replica, MonoTime now) {
+    const std::size_t groups = replica.groups().size();
+    const std::size_t per_step = replica.options().groups_at_once;
+    return groups > per_step && wakeups_++ * per_step < groups && replica.NextWakeup() <= now;
+  }
+
+ private:
+  std::size_t wakeups_ = 0;
+};
+
 struct GroupStep {
   const Reporter& reporter;
   const Eras& eras;

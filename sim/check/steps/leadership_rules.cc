@@ -116,13 +116,16 @@ void LeadershipRules::OnStep(const GroupStep& step) {
   if (!transfer_) {
     CheckTransferStart(step, target);
     transfer_ = {target, now};
+    abort_timer_ = {};
   }
   // A leaving leader may try its only follower again at once.
   if (std::holds_alternative<Wakeup>(step.input) &&
-      now - transfer_->at >= step.options().election_timeout_max) {
+      now - transfer_->at >= step.options().election_timeout_max &&
+      !abort_timer_.MayWait(step.replica, now)) {
     kLeadershipRule(step, !step.replica.HasWantedMembers(step.raft),
                     "does not abort its transfer to n", target);
     transfer_->at = now;
+    abort_timer_ = {};
   }
 }
 

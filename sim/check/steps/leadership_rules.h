@@ -27,8 +27,9 @@ class LeadershipRules {
   // Of this leadership:
   MonoTime leads_since_;
   std::optional<Handover> transfer_;  // and when it began
-  Handover failed_;                   // and when it was aborted
-  MonoTime full_since_ = kNever;      // while it has a successor and starts no transfer
+  OverdueTimer abort_timer_;
+  Handover failed_;               // and when it was aborted
+  MonoTime full_since_ = kNever;  // while it has a successor and starts no transfer
   // Without a leader:
   MonoTime last_step_at_;
   Duration idle_for_;

@@ -68,9 +68,9 @@ struct StepSplitter {
   std::map<GroupId, ReplicaRules> replicas = {};
   std::map<RequestId, OpenRequest> requests = {};
   std::vector<std::pair<GroupId, ReplicaRules*>> in_step = {};
-  // The last request that has outlasted a Wakeup after its deadline, and how many.
+  // The last request that has outlasted a Wakeup after its deadline.
   RequestId overdue = {};
-  std::size_t overdue_wakeups = 0;
+  OverdueTimer overdue_timer = {};
   // Before the step:
   bool had_cluster_time = false;
   std::optional<ClusterVersion> version = {};
@@ -163,17 +163,14 @@ void FinishSplitStep(StepSplitter& process, const Replica& replica, const Effect
   }
 }
 
-// After a Wakeup. One step fires the timers of a limited number of groups, and the steps for the others are due at once.
+// After a Wakeup.
 void CheckDeadline(StepSplitter& process, const Replica& replica, MonoTime now) {
   const OpenRequest& oldest = process.requests.begin()->second;
   bool is_in_time = now < oldest.deadline;
   if (!is_in_time) {
     if (std::exchange(process.overdue, oldest.request.id) != oldest.request.id)
-      process.overdue_wakeups = 0;
-    const std::size_t groups = replica.groups().size();
-    const std::size_t per_step = replica.options().groups_at_once;
-    is_in_time = groups > per_step && process.overdue_wakeups++ * per_step < groups &&
-                 replica.NextWakeup() <= now;
+      process.overdue_timer = {};
+    is_in_time = process.overdue_timer.MayWait(replica, now);
   }
   process.RulesOf(oldest.request.group)
       .reporter.Expect(Check::kRefusalRules, is_in_time, "keeps request ", oldest.request.id,
