@@ -62,7 +62,11 @@ void Eras::OnLeft(NodeId id, GroupId number, const EraGossip& gossip) {
 
 void Eras::OnMode(NodeId node, GroupId number, const ModeState& mode, const Configuration& now) {
   const auto group = groups_.find({number, mode.era});
-  if (group == groups_.end() || group->second.dropped) return;
+  if (group == groups_.end()) return;
+  ModeState whole = mode;
+  whole.cut = Expand(group->first, mode.cut);
+  fences_.OnMode(node, number, whole, now);  // a node goes on until it learns of a drop
+  if (group->second.dropped) return;
   const std::vector<Configuration>& known = group->second.members;
   const bool is_known = std::any_of(known.begin(), known.end(), [&](const Configuration& one) {
     return one.epoch == now.epoch && one.Members() == now.Members();
@@ -71,9 +75,6 @@ void Eras::OnMode(NodeId node, GroupId number, const ModeState& mode, const Conf
     return absl::StrCat(Where(node, group->first), "continues with the members ", Render(now),
                         ", which no configuration names");
   });
-  ModeState whole = mode;
-  whole.cut = Expand(group->first, mode.cut);
-  fences_.OnMode(node, number, whole, now);
   ModeState& latest = group->second.latest_mode;
   if (std::pair(mode.epoch, mode.phase) > std::pair(latest.epoch, latest.phase)) latest = mode;
   // What would differ is found at each replica by itself; damage of a store is found when it is read.
