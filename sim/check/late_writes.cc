@@ -57,7 +57,15 @@ void LateWriteCheck::OnRestored(NodeId node, GroupId group,
                                 const std::vector<RecoveredOrigin>& logs,
                                 const ReferenceModel* model) {
   restored_.insert(node);
-  std::erase_if(trimmed_, [node](const auto& one) { return std::get<NodeId>(one.first) == node; });
+  for (auto& [key, upto] : trimmed_) {
+    const EraId era = std::get<EraId>(key);
+    if (std::get<NodeId>(key) != node || era.group != group) continue;
+    const auto copy =
+        std::ranges::find_if(logs, [&, origin = std::get<WriterId>(key)](const auto& log) {
+          return log.era == era.era && log.origin == origin;
+        });
+    upto = std::min(upto, copy == logs.end() ? OriginSeq() : copy->dropped.seq);
+  }
   restored_groups_.insert(group);
   for (const RecoveredOrigin& log : logs) deleted_.erase({{group, log.era}, log.origin});
   fallback_.OnRestored(node, group, logs);
