@@ -234,7 +234,9 @@ bool Phases::LeaveOutLostGroups() {
 }
 
 std::optional<std::string> Phases::MissingSeal() const {
-  const auto is_down = [this](const PeerReport& peer) { return !At(peer.node).serving(); };
+  const auto is_down = [this](const PeerReport& peer) {
+    return !InCore(peer.node) || !At(peer.node).serving();
+  };
   for (const GroupId group : Groups()) {
     for (const NodeId node : core_) {
       const Era* const era = At(node).serving() ? At(node).replica()->era(group) : nullptr;
