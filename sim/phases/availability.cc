@@ -220,7 +220,7 @@ void AvailabilityMonitor::LookAtHang(const Machine& machine, Soundness sound) {
   sound.nodes[shared_.EndpointOf(machine.id())] = !machine.paused();
   const bool hangs = SyncWaitOf(machine, now) > 2 * election_ns && !machine.paused() &&
                      machine.serving() && machine.replica()->cluster_version() >= kClusterVersion4;
-  if (hangs) hangs_.try_emplace(machine.id(), Hang{now, machine.boots(), sound});
+  if (hangs) hangs_.try_emplace(machine.id(), Hang{now, now, machine.boots(), sound});
   const auto hang = hangs_.find(machine.id());
   if (hang == hangs_.end()) return;
   if (hangs) hang->second.until_ns = now;
@@ -244,9 +244,11 @@ void AvailabilityMonitor::RecordTermStarts(GroupId group) {
 void AvailabilityMonitor::LookAtNewLeader(GroupId group) {
   const Machine* const leader = LeaderOf(group);
   if (leader == nullptr) return;
-  const Machine* const before = std::exchange(leaders_[group], leader);
+  const auto [before, led_until_ns] = std::exchange(leaders_[group], {leader, shared_.now()});
   const auto hang = hangs_.find(leader->id());
   if (before == nullptr || before == leader || hang == hangs_.end()) return;
+  // `others` does not cover the fault that has deposed it.
+  if (led_until_ns < hang->second.since_ns) return;
   // The hang has only delayed the candidate's own vote. Its higher term deposes the leader whether it wins or not.
   if (term_starts_[{group, leader->id()}].precedes_hang) return;
   const Raft* const former = RaftOf(*before, group);
@@ -259,9 +261,9 @@ void AvailabilityMonitor::LookAtNewLeader(GroupId group) {
                           !Contains(former->configuration().incoming, before->id()) ||
                           !shared_.catalogue.model().IsWanted(before->id()) ||
                           before->replica()->disk().notice().condition != DiskCondition::kHealthy;
-  shared_.verdicts.Expect(Check::kStallIsRemembered, was_needed, [&] {
+  shared_.verdicts.Expect(Check::kStallIsRemembered, was_needed, [&, from = before->id()] {
     return absl::StrCat(NodeName(leader->id()), " takes over group ", group.value(), " from ",
-                        NodeName(before->id()), ", ", shared_.now() - hang->second.until_ns,
+                        NodeName(from), ", ", shared_.now() - hang->second.until_ns,
                         " ns after its log hung");
   });
 }

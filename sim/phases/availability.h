@@ -39,6 +39,7 @@ class AvailabilityMonitor {
   };
   // The last time that a node's log hung.
   struct Hang {
+    std::int64_t since_ns = 0;
     std::int64_t until_ns = 0;
     std::uint64_t boots = 0;
     Soundness others;  // since then; the node itself counts as sound
@@ -81,7 +82,8 @@ class AvailabilityMonitor {
   std::map<std::pair<GroupId, NodeId>, std::optional<std::int64_t>> leads_slowly_since_;
   std::map<NodeId, Hang> hangs_;
   std::map<std::pair<GroupId, NodeId>, TermStart> term_starts_;
-  std::map<GroupId, const Machine*> leaders_;  // at the last look that found one
+  // At the last look that found one, and its time.
+  std::map<GroupId, std::pair<const Machine*, std::int64_t>> leaders_;
   std::map<NodeId, Index>
       removed_by_;  // an index of the catalogue at which the node was no longer wanted
   // By removed node and member.
