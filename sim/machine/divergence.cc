@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "engine/late/table.h"
 #include "engine/rows/meta.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
@@ -16,9 +17,12 @@ constexpr const char* kStrayPrefix = "\xff\xffstray";
 // tombstone index would have the stray row collected, so it is listed as expiring in the year 2096.
 constexpr std::uint64_t kNeverDueMs = 4'000'000'000'000;
 
+// A rebuild does list it as a tombstone. With the lowest rank, its collection leaves no marker for late writes.
 std::string StrayValue() {
-  return EncodeRow(
-      {.version = {.era = 0, .ord = 1, .origin = 0}, .flags = kRowTombstone, .value = {}});
+  return EncodeRow({.version = {.era = 0, .ord = 1, .origin = 0},
+                    .flags = kRowTombstone | kRowLate,
+                    .value = {},
+                    .late_rank = EncodeLateRank({})});
 }
 
 std::vector<MapSpace> SpacesOf(const MapStore& map) {
