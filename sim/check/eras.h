@@ -240,6 +240,7 @@ class Eras {
     std::vector<Configuration> members;  // each since it began, in order
     bool dropped = false;                // by some node: what it did is of no concern any more
     bool expires = false;                // some row of it will be over one day
+    bool has_wrong_refresh = false;      // it repeats a value that a fault has changed
     std::map<WriterId, NodeId> makers;
     CreatedLogs logs;
     EraCoverage coverage;

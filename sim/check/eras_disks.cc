@@ -436,12 +436,14 @@ void Eras::Make(NodeId id, std::uint32_t era, Group& group, OriginAt dot,
       // The fault `disk.other_row` flips a value's last bit, and a refresh repeats what its replica has.
       std::optional<std::string> unflipped = made.value;
       if (!ever_spoiled_.empty() && unflipped && !unflipped->empty()) unflipped->back() ^= 1;
-      const bool repeats =
-          std::any_of(writes_of_key.begin(), writes_of_key.end(), [&](const Write& earlier) {
-            return earlier.version == made.version &&
-                   (earlier.value == made.value || earlier.value == unflipped);
-          });
-      verdicts_.Expect(Check::kEventualResult, repeats, [&] {
+      const auto repeats = [&](const std::optional<std::string>& repeated) {
+        return std::ranges::any_of(writes_of_key, [&](const Write& earlier) {
+          return earlier.version == made.version && earlier.value == repeated;
+        });
+      };
+      const bool is_right = repeats(made.value);
+      group.has_wrong_refresh = group.has_wrong_refresh || !is_right;
+      verdicts_.Expect(Check::kEventualResult, is_right || repeats(unflipped), [&] {
         return absl::StrCat(Show(dot), " refreshes a value of ", std::string(write.key),
                             " that was never written with that version");
       });
@@ -533,6 +535,7 @@ void Eras::OnMapReplaced(NodeId id, GroupId group) {
 }
 
 bool Eras::IsSpoiledEverywhere(EraId era) const {
+  if (IsKnown(era) && groups_.at(era).has_wrong_refresh) return true;
   if (!IsPassedOn(era.group) || !IsKnown(era) || groups_.at(era).members.empty()) return false;
   return std::ranges::all_of(groups_.at(era).members.back().Members(), [&](NodeId member) {
     const auto node = nodes_.find(member);

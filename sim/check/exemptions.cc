@@ -50,7 +50,8 @@ constexpr Exemption kExemptions[] = {
      "A lying sync, or an image that is damaged or older than cluster version 7, lost synced "
      "data."},
     {kFault, "wrong-row-everywhere", "cluster", kClusterChecks,
-     "An era ends after snapshots have given every member a row that a fault changed without a "
+     "An era ends after snapshots or a change of TTL have given every member a row that a fault "
+     "changed without a "
      "trace."},
     {kRule, "restored-node", "the entries of a node, in the eras in which it was restored",
      "SW-3 SW-17 STEP-5 MEMBER-3",
