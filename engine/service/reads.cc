@@ -60,14 +60,8 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
   batch.tries_left = context.options.max_load_tries;
   SOMETIMES(!batch.members.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
-  batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
-  // A token of a later era does not cover the late writes of an earlier one. Fallback always shows the connection's own.
-  const GroupId group = first.options.scope.group;
-  if (!first.at_least.empty() && NamesLateWrites(context.replica(), group, first.at_least) &&
-      MayAwaitLateWrites(context.replica(), group) &&
-      (first.options.kind == RequestKind::kFallbackRead ||
-       !NamesLateWrites(context.replica(), group, batch.request.token)))
-    batch.request.token = first.at_least;
+  batch.seen = MergeTokens(batch.seen, token);
+  batch.at_least = first.at_least;
   std::size_t count = 0;
   std::size_t txns = 0;
   for (const PendingRead& read : reads) {
@@ -107,8 +101,22 @@ void Reads::Close(const Context& context, ReadBatch batch) {
   loading_.emplace(load, std::move(batch));
 }
 
+// Depends on the era, so it is chosen for each attempt.
+Payload Reads::TokenOf(const Replica& replica, const ReadBatch& batch) {
+  if (batch.at_least.empty()) return batch.seen;
+  const GroupId group = batch.options.scope.group;
+  Payload merged = MergeTokens(batch.seen, batch.at_least);
+  // A token of a later era does not cover the late writes of an earlier one. Fallback always shows the connection's own.
+  const bool awaits_late_writes = NamesLateWrites(replica, group, batch.at_least) &&
+                                  MayAwaitLateWrites(replica, group) &&
+                                  (batch.options.kind == RequestKind::kFallbackRead ||
+                                   !NamesLateWrites(replica, group, merged));
+  return awaits_late_writes ? batch.at_least : merged;
+}
+
 void Reads::Send(const Context& context, ReadBatch batch) {
   ClientRequest& request = batch.request;
+  request.token = TokenOf(context.replica(), batch);
   request.group = batch.options.scope.group;
   request.kind = batch.options.kind;
   request.read_level = batch.options.level;
@@ -134,7 +142,9 @@ void Reads::AwaitLoad(Ticket batch, std::uint64_t load) {
 }
 
 void Reads::OnWakeup(const Context& context, Ticket batch) {
-  context.engine.Send(Part::kReads, batch, sent_.at(batch).request, context.now.mono);
+  ReadBatch& sent = sent_.at(batch);
+  sent.request.token = TokenOf(context.replica(), sent);
+  context.engine.Send(Part::kReads, batch, sent.request, context.now.mono);
 }
 
 void Reads::OnOutcome(const Context& context, Ticket batch, const Outcome& outcome) {

@@ -90,6 +90,8 @@ class Reads {
     std::size_t txns = 0;
     TxnBatchWriter query = TxnBatchWriter({});  // while it is open
     std::size_t expected_bytes = 0;
+    Payload seen = {};      // by its connections
+    Payload at_least = {};  // of its only member
     ClientRequest request = {};
     SwitchRetries retries = {};
     std::size_t tries_left = 0;  // without the disk
@@ -99,6 +101,7 @@ class Reads {
   static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);
   std::uint64_t StartLoad(const Context& context, const PendingReads& reads, std::size_t max_count);
   void Close(const Context& context, ReadBatch batch);
+  static Payload TokenOf(const Replica& replica, const ReadBatch& batch);
   void Send(const Context& context, ReadBatch batch);
   static void Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome);
 
