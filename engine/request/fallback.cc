@@ -59,10 +59,12 @@ bool LacksLateWrites(const Raft& raft, const Catalogue& catalogue, const Token& 
                            (ModeOfEra(mode, token.era) == Mode::kStrong && cursors != nullptr &&
                             cursors->HasSuccessorOf(at.origin));
     if (is_passed && !raft.late().IsHeld(token.era, at.origin.origin)) return false;
-    // A fallback write has one copy, and the current era may never close.
+    // A fallback write has one copy, and the current era may never close. A node that is declared lost still has its own.
     const auto origin = catalogue.origins().find(at.origin.origin);
-    return token.era < mode.era || origin == catalogue.origins().end() ||
-           !(catalogue.IsRetired(at.origin.origin) || catalogue.IsLost(origin->second.node));
+    if (token.era < mode.era || origin == catalogue.origins().end()) return true;
+    const NodeId holder = origin->second.node;
+    return !catalogue.IsRetired(at.origin.origin) &&
+           (holder == raft.self() || !catalogue.IsLost(holder));
   });
 }
 

@@ -71,8 +71,8 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
     wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));
   const std::size_t count =
       is_late ? 0 : replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
-  const bool may_learn_more =
-      raft != nullptr && (is_late || raft->mode().mode == Mode::kEventual || raft->leads());
+  const bool may_learn_more = raft != nullptr && !replica.removal().is_removed() &&
+                              (is_late || raft->mode().mode == Mode::kEventual || raft->leads());
   if (!is_due && may_learn_more && std::cmp_less(count, wanted.count)) return false;
   Result result = Done();
   result.body = Replicas{.count = count};
