@@ -172,7 +172,9 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
                    OnReport(context, *peer, resolved);
                  },
                  [&](const EraPull& m) { sender_.OnPull(context.options, core_, from, m); },
-                 [&](const EraAsk& m) { core_.schedule.OnAsk(from, m); },
+                 [&](const EraAsk& m) {
+                   if (!context.is_recovering) core_.schedule.OnAsk(from, m);
+                 },
                  [&](const EraEnded&) {
                    const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting();
                    if (waiting && !core_.logs.have().Covers(waiting->needs))

@@ -154,6 +154,7 @@ struct EraContext {
   bool awaits_state = false;      // the node applies no Raft entry until it has a snapshot
   bool has_log_per_boot = false;  // the cluster is at version 7
   bool leads = false;             // the Raft log
+  bool is_recovering = false;     // from an old disk, so `voters` may be outdated
 };
 
 // The request has certainly had no effect.

@@ -114,7 +114,8 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .sends_tips = step.version >= kClusterVersion4,
           .awaits_state = raft.needs_state() || raft.incoming().has_value(),
           .has_log_per_boot = HasLogPerBoot(step.version, slot.era),
-          .leads = raft.leads()};
+          .leads = raft.leads(),
+          .is_recovering = raft.is_recovering()};
 }
 
 void EraTable::Touch(EraKey key) {
