@@ -62,10 +62,12 @@ bool IsSilentOrStalled(const ReplicaContext& context, const Raft& raft, NodeId n
 bool IsPermanentlyLost(const ReplicaContext& context, const Raft& raft, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
   // A node that the catalogue has never listed has no origin, so it has no writes to hand over, and it cannot be declared lost.
+  // Nor can one that is already removed.
   const bool may_have_written =
       std::any_of(catalogue.origins().begin(), catalogue.origins().end(),
                   [node](const auto& origin) { return origin.second.node == node; });
-  return (!may_have_written || catalogue.IsLost(node)) && IsSilentOrStalled(context, raft, node);
+  return (!may_have_written || catalogue.IsLost(node) || Removal::IsFinal(context, node)) &&
+         IsSilentOrStalled(context, raft, node);
 }
 
 bool MayHoldLateWrites(const LateState& late, NodeId node) {

@@ -152,7 +152,10 @@ void ProposalRules::CheckHandover(const GroupStep& step, const Configuration& fr
   };
   const auto is_exempt = [&](NodeId node) {
     const auto has_origin = [node](const auto& one) { return one.second.node == node; };
-    return node == step.raft.self() || step.eras.IsLost(node) ||
+    // Only a direct change of the namespace's members brings back a node that has left the cluster.
+    const bool has_left = !step.replica.catalogue().members().contains(node) &&
+                          !step.replica.group(kSystemGroup)->configuration().IsMember(node);
+    return node == step.raft.self() || step.eras.IsLost(node) || has_left ||
            std::ranges::none_of(step.replica.catalogue().origins(), has_origin);
   };
   const auto is_handed_over = [&](NodeId source) {
