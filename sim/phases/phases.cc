@@ -822,8 +822,8 @@ void Phases::LookAtTerms() {
     const auto before = terms_.find(group);
     if (before == terms_.end()) continue;
     shared_.edges.OnTermSpan({.group = group,
-                              .before = before->second,
-                              .after = after,
+                              .before = shared_.invariants.WithoutSkips(group, before->second),
+                              .after = shared_.invariants.WithoutSkips(group, after),
                               .span = shared_.now() - serving_since_,
                               .patience = shared_.config.cluster.options.election_timeout_max.ns});
   }
