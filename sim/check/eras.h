@@ -217,6 +217,7 @@ class Eras {
   bool HoldsOrLost(NodeId node, EraId era, OriginAt dot) const;
   // Of what a client has seen, what can be shown to it still.
   VersionVector StillThere(EraId era, const VersionVector& seen) const;
+  VersionVector OwedToClient(EraId era, const VersionVector& seen) const;
 
  private:
   static constexpr Index kAllApplied{~std::uint64_t{0}};

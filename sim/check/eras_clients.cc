@@ -189,7 +189,7 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   }
   Token brought;
   DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
-  brought.seen = brought.era == number.era ? StillThere(number, brought.seen) : VersionVector();
+  brought.seen = brought.era == number.era ? OwedToClient(number, brought.seen) : VersionVector();
   TxnBatch batch;
   if (!brought.seen.empty() &&
       DecodeTxnBatch(TxnBatchOf(asked.request.payload.bytes()).value_or(""), batch)) {
@@ -243,7 +243,7 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
   Token brought;
   DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   const VersionVector seen =
-      brought.era == asked.era.era ? StillThere(asked.era, brought.seen) : VersionVector();
+      brought.era == asked.era.era ? OwedToClient(asked.era, brought.seen) : VersionVector();
   EntryWrites entry{.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp)};
   entry.latest_ms = std::max(entry.earliest_ms, group.latest_date_ms);
   std::set<std::string> refreshed;
@@ -413,7 +413,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   const auto where = [&] { return Where(id, number); };
   Token brought;
   DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
-  brought.seen = brought.era == number.era ? StillThere(number, brought.seen) : VersionVector();
+  brought.seen = brought.era == number.era ? OwedToClient(number, brought.seen) : VersionVector();
   verdicts_.Expect(Check::kSeenIsShown, seen.Covers(brought.seen), [&] {
     return absl::StrCat(where(), "shows ", Render(seen), " to a client that has seen ",
                         Render(brought.seen));

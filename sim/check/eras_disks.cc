@@ -662,6 +662,20 @@ VersionVector Eras::StillThere(EraId era, const VersionVector& seen) const {
   return there;
 }
 
+// A restored member can fetch the writes of a removed, lost node after the others have given them up.
+VersionVector Eras::OwedToClient(EraId era, const VersionVector& seen) const {
+  const Group& group = groups_.at(era);
+  const VersionVector there = StillThere(era, seen);
+  VersionVector owed;
+  for (const OriginAt& at : there.origins()) {
+    const auto maker = group.makers.find(at.origin);
+    const bool is_given_up = maker != group.makers.end() && IsLost(maker->second) &&
+                             !group.members.back().IsMember(maker->second);
+    if (!is_given_up || group.restored.empty()) owed.Raise(at.origin, at.seq);
+  }
+  return owed;
+}
+
 bool Eras::StandsOnlyWithLost(EraId era, OriginAt dot) const {
   const Group& group = groups_.at(era);
   const auto maker = group.makers.find(dot.origin);

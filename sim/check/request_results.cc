@@ -414,7 +414,7 @@ std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token&
   if (const std::optional<Token>& at_least = c.submitted.at_least) {
     const bool covers =
         at_least->era == token.era
-            ? token.seen.Covers(eras_.StillThere(era, eras_.Expand(era, at_least->seen)))
+            ? token.seen.Covers(eras_.OwedToClient(era, eras_.Expand(era, at_least->seen)))
             : at_least->era < token.era;
     Expect(Check::kResultInRealTime, covers, c, "it misses entries that it had to see");
   }
