@@ -122,7 +122,7 @@ bool PlanEventualStep(const ReplicaContext& context, const Raft& raft,
     leaves = std::find_if_not(now.incoming.begin(), now.incoming.end(), is_wanted);
   if (joins != now.learners.end()) {
     // It can hold the era's writes while the snapshot is still in flight. As a voter without the log it could block the commit
-    // that a restarted leader waits for before it sends a snapshot (Raft::LacksAnEra).
+    // that a restarted leader waits for before it sends a snapshot (Raft::LacksAnEra), below cluster version 6.
     const Progress* peer = raft.progress(*joins);
     if (peer != nullptr && peer->match < raft.configuration_index()) return false;
     change.changes.push_back({ChangeKind::kAddVoter, *joins});
