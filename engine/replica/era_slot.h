@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -18,8 +19,8 @@ struct EraSlot {
   GroupId group;
   Era era;
   NodeSet members = {};  // of the applied configuration and of later ones
-  // Identifies the latest configuration and that of an incoming snapshot, as of the last update of `members`.
-  std::pair<Index, Index> seen = {};
+  // As of the last update of `members`: the latest configuration, that of an incoming snapshot, and whether the first is applied.
+  std::tuple<Index, Index, bool> seen = {};
   NodeSet voters = {};
   std::uint64_t members_epoch = 0;
   std::vector<OriginId> writers = {};  // the voters' origins; 0: one is not known yet

@@ -1,6 +1,7 @@
 #include "engine/replica/era_table.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/replica/absence.h"
@@ -140,8 +141,9 @@ void EraTable::FollowLaterMembers(ReplicaContext& context, GroupId group) {
   const Raft* raft = context.groups.Find(group);
   if (raft == nullptr) return;
   const std::optional<Incoming>& incoming = raft->incoming();
-  const std::pair seen(Next(raft->configuration_index()),
-                       incoming ? Next(incoming->configuration_index) : Index());
+  const std::tuple seen(Next(raft->configuration_index()),
+                        incoming ? Next(incoming->configuration_index) : Index(),
+                        raft->applied() >= raft->configuration_index());
   for (auto it = slots_.lower_bound({group, 0}); it != slots_.end() && it->second.group == group;
        ++it) {
     if (std::exchange(it->second.seen, seen) == seen) continue;
