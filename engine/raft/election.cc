@@ -242,9 +242,12 @@ void Raft::OnLeaderTimer(StepContext& context) {
   // The only usable state may be on a node that this leader's log no longer reaches. Another node's log may.
   // That node may have asked for a snapshot: it can have rebuilt its state since, or need the entries to do so.
   // Or it is recovering, and cannot finish while another voter acknowledges nothing. It then has to campaign.
+  // So does a voter that is leaving, since no transfer chooses it.
   const auto may_have_state = [&](const Progress& peer) {
+    const bool is_leaving =
+        configuration().IsVoter(peer.node) && !Contains(configuration().incoming, peer.node);
     return peer.state == ProgressState::kSnapshot ||
-           (Contains(leader.recovering, peer.node) && CouldTakeOver(context, peer));
+           ((is_leaving || Contains(leader.recovering, peer.node)) && CouldTakeOver(context, peer));
   };
   if (needs_state_ && now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
       BestTarget(context, leader) == NodeId() &&

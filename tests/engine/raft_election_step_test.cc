@@ -274,6 +274,25 @@ TEST(Rule11, AFollowerReplacesAStalledLeaderOnceAnotherVoterHasLostIt) {
   EXPECT_FALSE(campaigns(5, {2, 4, 5}));
 }
 
+TEST(Rule11, ALeaderWithoutAStateMakesWayForALeavingVoter) {
+  const auto goes_on_leading = [](bool loses_state) {
+    Recovered recovered = Fixture::Fresh(2);
+    Configuration& joint = recovered.groups.front().start.configuration;
+    joint.outgoing = std::exchange(joint.incoming, {NodeId(1)});
+    Fixture f(recovered, Fixture::DefaultOptions());
+    f.Lead();
+    if (loses_state) f.Step(StateDamaged{Fixture::kGroup, f.Group().log().start().generation});
+    for (int i = 0; i < 60 && f.Group().leads(); ++i) {
+      f.BeatReplyFrom(2, {Fixture::kGroup, f.Group().term(), {}, true});
+      f.Persist();
+      f.Pass(Milliseconds(50));
+    }
+    return f.Group().leads();
+  };
+  EXPECT_TRUE(goes_on_leading(false));
+  EXPECT_FALSE(goes_on_leading(true));
+}
+
 TEST(Rule11, APauseOfTheProcessIsNoStallOfTheDisk) {
   Fixture f;
   f.From(2, f.Append(Term(1), At(0, 0), {Term(1)}));
