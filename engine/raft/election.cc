@@ -236,9 +236,8 @@ void Raft::OnLeaderTimer(StepContext& context) {
     leader.failed_target = leader.transfer->target;
     leader.failed_until = now + PauseBetweenOffers(context);
     leader.transfer.reset();
-    DriveConfiguration(context);  // it waited for the transfer
-    if (!leads()) return;
   }
+  if (configuration().joint()) DriveConfiguration(context);  // it waits for a transfer, or a repair
   // The only usable state may be on a node that this leader's log no longer reaches. Another node's log may.
   // That node may have asked for a snapshot: it can have rebuilt its state since, or need the entries to do so.
   // Or it is recovering, and cannot finish while another voter acknowledges nothing. It then has to campaign.

@@ -13,6 +13,7 @@ namespace {
 // Only a leader sends snapshots. If every voter of `next` waits for one, none of them could ever get it.
 bool AllVotersNeedASnapshot(const Raft& leader, const Configuration& next) {
   return std::all_of(next.incoming.begin(), next.incoming.end(), [&](NodeId voter) {
+    if (voter == leader.self()) return leader.needs_state();
     const Progress* peer = leader.progress(voter);
     return peer != nullptr && peer->needs_state;
   });
@@ -206,7 +207,7 @@ void Raft::DriveConfiguration(StepContext& context) {
     if (!configuration().auto_leave || leader.transfer) return;
     absl::StatusOr<Configuration> next = Leave(configuration());
     INVARIANT(next.ok());
-    if (AllVotersNeedASnapshot(*this, *next)) return;  // `OnSnapshotReply` tries again
+    if (AllVotersNeedASnapshot(*this, *next)) return;  // a snapshot or the timer tries again
     std::string bytes;
     Encode(*next, bytes);
     AppendOwn(context, Entry{.term = hard_.term,

@@ -279,9 +279,13 @@ TEST(Rule11, ALeaderWithoutAStateMakesWayForALeavingVoter) {
     Recovered recovered = Fixture::Fresh(2);
     Configuration& joint = recovered.groups.front().start.configuration;
     joint.outgoing = std::exchange(joint.incoming, {NodeId(1)});
+    joint.auto_leave = true;
     Fixture f(recovered, Fixture::DefaultOptions());
-    f.Lead();
+    f.BecomeLeader();
     if (loses_state) f.Step(StateDamaged{Fixture::kGroup, f.Group().log().start().generation});
+    f.Persist();
+    f.From(2, f.Accepted(f.Group().log().last().index));
+    EXPECT_EQ(f.Group().configuration().joint(), loses_state);
     for (int i = 0; i < 60 && f.Group().leads(); ++i) {
       f.BeatReplyFrom(2, {Fixture::kGroup, f.Group().term(), {}, true});
       f.Persist();
