@@ -514,9 +514,9 @@ void Connection::SendReads(const Context& context, Reads& reads) {
     const Slot& earlier = SlotOf(number);
     if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.is_finished()) return;
   }
-  reads_in_flight_ =
-      reads.Add(context, reads_, space / typical_read_bytes_,
-                tokens_.ToAwait(context.replica(), first.options.scope), typical_read_bytes_);
+  reads_in_flight_ = reads.Add(context, reads_, space / typical_read_bytes_,
+                               tokens_.ToAwait(context.replica(), first.options.scope),
+                               typical_read_bytes_, tokens_.ReplacedOf(first.options.scope.group));
 }
 
 // ---- results -------------------------------------------------------------------------------------------

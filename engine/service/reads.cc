@@ -45,7 +45,8 @@ std::uint64_t Reads::StartLoad(const Context& context, const PendingReads& reads
 }
 
 std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::size_t max_count,
-                       const Payload& token, std::size_t result_bytes) {
+                       const Payload& token, std::size_t result_bytes,
+                       std::span<const Payload> replaced) {
   const PendingRead& first = reads.front();
   const std::uint64_t load = StartLoad(context, reads, max_count);
   auto open = std::find_if(open_.begin(), open_.end(), [&](const ReadBatch& batch) {
@@ -61,6 +62,8 @@ std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::s
   SOMETIMES(!batch.members.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.seen = MergeTokens(batch.seen, token);
+  // A node drains its eras in order, so the last one stands for all.
+  for (const Payload& earlier : replaced) batch.replaced = MergeTokens(batch.replaced, earlier);
   batch.at_least = first.at_least;
   std::size_t count = 0;
   std::size_t txns = 0;
@@ -101,17 +104,18 @@ void Reads::Close(const Context& context, ReadBatch batch) {
   loading_.emplace(load, std::move(batch));
 }
 
-// Depends on the era, so it is chosen for each attempt.
+// A token of a later era does not cover the late writes of an earlier one. The era can change, so each attempt chooses.
 Payload Reads::TokenOf(const Replica& replica, const ReadBatch& batch) {
-  if (batch.at_least.empty()) return batch.seen;
+  if (batch.at_least.empty() && batch.replaced.empty()) return batch.seen;
   const GroupId group = batch.options.scope.group;
   Payload merged = MergeTokens(batch.seen, batch.at_least);
-  // A token of a later era does not cover the late writes of an earlier one. Fallback always shows the connection's own.
-  const bool awaits_late_writes = NamesLateWrites(replica, group, batch.at_least) &&
-                                  MayAwaitLateWrites(replica, group) &&
-                                  (batch.options.kind == RequestKind::kFallbackRead ||
-                                   !NamesLateWrites(replica, group, merged));
-  return awaits_late_writes ? batch.at_least : merged;
+  if (!MayAwaitLateWrites(replica, group)) return merged;
+  const auto is_late = [&](const Payload& token) { return NamesLateWrites(replica, group, token); };
+  // Fallback always shows the connection's own writes.
+  const bool is_fallback = batch.options.kind == RequestKind::kFallbackRead;
+  if (!is_fallback && is_late(merged)) return merged;
+  if (is_late(batch.at_least)) return batch.at_least;
+  return !is_fallback && is_late(batch.replaced) ? batch.replaced : merged;
 }
 
 void Reads::Send(const Context& context, ReadBatch batch) {

@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <deque>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -55,9 +56,10 @@ class Reads {
  public:
   // Puts the first reads of one connection into one batch, and returns how many: at least one, and no more once they have
   // `max_count` transactions.
-  // `token`: what the connection has seen. `result_bytes`: the expected size of each result.
+  // `token`: what the connection has seen. `result_bytes`: the expected size of each result. `replaced`: see seen_tokens.h.
   std::size_t Add(const Context& context, const PendingReads& reads, std::size_t max_count,
-                  const Payload& token, std::size_t result_bytes);
+                  const Payload& token, std::size_t result_bytes,
+                  std::span<const Payload> replaced = {});
   // Closes the open batches, and sends all that need not wait for a load.
   void Flush(const Context& context);
 
@@ -91,6 +93,7 @@ class Reads {
     TxnBatchWriter query = TxnBatchWriter({});  // while it is open
     std::size_t expected_bytes = 0;
     Payload seen = {};      // by its connections
+    Payload replaced = {};  // by them, in earlier eras
     Payload at_least = {};  // of its only member
     ClientRequest request = {};
     SwitchRetries retries = {};

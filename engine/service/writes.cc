@@ -224,14 +224,17 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
     request->token = batch.writes.front().at_least;
     // A switch without this node may have made a connection's earlier writes late since the batch was formed.
     if (!uses_fallback && MayAwaitLateWrites(context.replica(), scope.group)) {
+      // A node drains its eras in order, so the last such era stands for all.
+      Payload late;
+      const auto note = [&, group = scope.group](const Payload& token) {
+        if (NamesLateWrites(context.replica(), group, token)) late = MergeTokens(late, token);
+      };
+      note(request->token);
       for (const PendingWrite& write : batch.writes) {
-        // A node drains its eras in order, so the last such token stands for all.
-        for (const Payload& earlier : write.replaced) {
-          if (NamesLateWrites(context.replica(), scope.group, earlier)) request->token = earlier;
-        }
-        if (NamesLateWrites(context.replica(), scope.group, write.seen))
-          request->token = write.seen;
+        std::ranges::for_each(write.replaced, note);
+        note(write.seen);
       }
+      if (!late.empty()) request->token = std::move(late);
     }
     if (const std::optional<WriteId>& id = batch.writes.front().request_id) {
       request->session = id->session;
