@@ -173,7 +173,7 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
                  },
                  [&](const EraPull& m) { sender_.OnPull(context.options, core_, from, m); },
                  [&](const EraAsk& m) {
-                   if (!context.is_recovering) core_.schedule.OnAsk(from, m);
+                   if (!context.has_stale_voters) core_.schedule.OnAsk(from, m);
                  },
                  [&](const EraEnded&) {
                    const std::optional<ApplyGate::Entry>& waiting = core_.gate.waiting();

@@ -154,7 +154,8 @@ struct EraContext {
   bool awaits_state = false;      // the node applies no Raft entry until it has a snapshot
   bool has_log_per_boot = false;  // the cluster is at version 7
   bool leads = false;             // the Raft log
-  bool is_recovering = false;     // from an old disk, so `voters` may be outdated
+  bool has_stale_voters =
+      false;  // it recovers from an old disk, or has not applied a committed change
 };
 
 // The request has certainly had no effect.

@@ -27,8 +27,8 @@ void EraReads::OnReport(const EraContext& context, const EraCore& core, NodeId f
                         const EraHave& report) {
   if (!round_ || report.round != round_->number || Contains(round_->replied, from)) return;
   // A peer with a later configuration may be of no majority that counts any more.
-  // A recovering node may have forgotten such a configuration, so it neither counts replies nor gives any.
-  if (report.members > context.members_epoch || context.is_recovering) return;
+  // A node whose own voters may be stale neither counts replies nor gives any.
+  if (report.members > context.members_epoch || context.has_stale_voters) return;
   Insert(round_->replied, from);
   round_->held.Join(report.have);
   CheckQuorum(context, core.self, *round_);

@@ -31,7 +31,7 @@ class OwnLogCopies {
     for (const PeerReport& peer : core.reports.peers()) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
       const bool counts = peer.has_reported && peer.members_epoch <= context.members_epoch &&
-                          !core.forks.Has(peer.node, core.logs.own());
+                          !context.has_stale_voters && !core.forks.Has(peer.node, core.logs.own());
       members_.push_back(counts ? peer.have.Of(core.logs.own()) : OriginSeq());
       // A learner may be gone soon.
       if (Contains(context.voters, peer.node)) voters_.push_back(members_.back());

@@ -19,8 +19,9 @@ struct EraSlot {
   GroupId group;
   Era era;
   NodeSet members = {};  // of the applied configuration and of later ones
-  // As of the last update of `members`: the latest configuration, that of an incoming snapshot, and whether the first is applied.
-  std::tuple<Index, Index, bool> seen = {};
+  // As of the last update of `members`: the latest configuration, that of an incoming snapshot, whether the first is applied,
+  // and whether the node recovers.
+  std::tuple<Index, Index, bool, bool> seen = {};
   NodeSet voters = {};
   std::uint64_t members_epoch = 0;
   std::vector<OriginId> writers = {};  // the voters' origins; 0: one is not known yet
