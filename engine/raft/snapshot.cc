@@ -184,6 +184,8 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
       return Pause(context, *peer);
     case SnapshotVerdict::kHolds:
       if (reply.match > log_.last().index) return context.out.Drop(DropReason::kMalformed);
+      // A follower on a lost branch gives up its log for the snapshot. Its next refusal then counts like one after a restart.
+      if (peer->needs_state && reply.match < peer->match) peer->match_boot = BootNumber();
       peer->needs_state = false;
       OnAccepted(context, *leader, *peer, reply.match);
       if (leads() && configuration().joint()) DriveConfiguration(context);
