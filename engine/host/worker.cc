@@ -107,8 +107,13 @@ void Worker::Requeue(Work&& work, const Attempt& attempt) {
 }
 
 void Worker::Finish(const Work& work, Attempt& attempt) {
-  if (const auto* const to = std::get_if<SwitchGeneration>(&work))
-    attempt.answer = FinishSwitch({to->group, to->generation}, attempt.opened.get());
+  if (const auto* const to = std::get_if<SwitchGeneration>(&work)) {
+    const MapSpace space{to->group, to->generation};
+    attempt.answer = FinishSwitch(space, attempt.opened.get());
+    // The namespace was dropped, so a failed read is neither repeated nor of any concern.
+    const State& state = *states_.Find(space);
+    if (!state.is_in_use() && !state.is_discarded()) attempt.answer.reset();
+  }
   if (!attempt.batch) return;
   const GroupId group = attempt.batch->space.group;
   if (attempt.staged != nullptr) {
