@@ -19,9 +19,12 @@ Index EndWithAbsentees(const Raft& raft, const Payload& token) {
 
 // A token may not show that its connection has such writes. An eventual era serves the connection before they are decided, and
 // then no longer names them. After a restore, their numbers may be those of another branch, which is in the cut.
-bool DrainsEarlierEra(const Replica& replica, GroupId group) {
+// A restored node may also have written by fallback in an era that is closed.
+bool DrainsClosedOrEarlierEra(const Replica& replica, GroupId group) {
   const LateBacklog pending = replica.late().Pending(group);
-  return pending.has_earlier_era || (replica.era(group) != nullptr && pending.entries > 0);
+  if (pending.has_earlier_era || pending.entries == 0) return pending.has_earlier_era;
+  const Raft& raft = *replica.group(group);
+  return replica.era(group) != nullptr || !raft.late().IsOpen(raft.mode().era);
 }
 
 }  // namespace
@@ -65,7 +68,7 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
   const Raft* const raft = replica.group(wanted.group);
   // A late write is replicated by the entry that decides it.
   const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token) ||
-                       DrainsEarlierEra(replica, wanted.group);
+                       DrainsClosedOrEarlierEra(replica, wanted.group);
   if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
   if (raft != nullptr)
     wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));
