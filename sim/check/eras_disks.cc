@@ -309,6 +309,9 @@ EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& logged_cut) {
     if (latest == nullptr) continue;
     const bool is_of_era = latest->dot != OriginAt{};
     if (is_of_era) merged.written.insert(key);
+    const auto position = static_cast<std::size_t>(latest - writes.second.data());
+    if (!latest->value && group.coverage.RemovedAt(key, writes.second)[position] != Index())
+      merged.collected.insert(key);
     if (latest->refreshed != Version{}) merged.refreshed[key] = latest->refreshed;
     if (is_of_era || latest->value)
       merged.rows.push_back({key, latest->version, latest->value, latest->expiry_ms});

@@ -86,9 +86,10 @@ void LateModel::OnRebase(const EraOutcome& merged) {
     const auto refreshed = merged.refreshed.find(row.key);
     const Rank rank{row.version,
                     refreshed == merged.refreshed.end() ? Version() : refreshed->second};
-    SetLastWrite(row.key,
-                 {rank, row.version,
-                  eventual_eras_.contains(row.version.era) ? row.version : Version(), !row.value});
+    if (!merged.collected.contains(row.key))
+      SetLastWrite(row.key, {rank, row.version,
+                             eventual_eras_.contains(row.version.era) ? row.version : Version(),
+                             !row.value});
     touches_[row.key].push_back({Touch::Kind::kEventual, rank.first});
     touches_[row.key].push_back({Touch::Kind::kEventual, rank.second});
   }

@@ -62,6 +62,7 @@ struct EraOutcome {
   // The keys that the era wrote. A TTL refresh is a write, although it keeps the row's version.
   std::set<std::string> written = {};
   std::map<std::string, Version> refreshed = {};  // the last refresh of each of the rows
+  std::set<std::string> collected = {};           // the deleted keys whose tombstones are gone
 };
 
 inline constexpr std::size_t kAnySize = std::numeric_limits<std::uint32_t>::max();
