@@ -4,12 +4,19 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "sim/machine/divergence.h"
 
 namespace quorate::sim {
 namespace {
 
-bool AreEqual(const StateMachine& a, const StateMachine& b) {
-  if (a.mode().mode == Mode::kStrong) return a.digest() == b.digest();
+// Stray rows are left to `FindUnrepaired`: without an independent majority, nobody may remove them.
+bool AreEqual(const Machine& first, const Machine& second, GroupId group) {
+  const StateMachine& a = *first.host()->machine(group);
+  const StateMachine& b = *second.host()->machine(group);
+  if (a.mode().mode == Mode::kStrong) {
+    return a.digest().value - DigestOfStrayRows(first.disk().map, a.space()) ==
+           b.digest().value - DigestOfStrayRows(second.disk().map, b.space());
+  }
   return a.merged() == b.merged() && a.row_digest() == b.row_digest();
 }
 
@@ -118,6 +125,7 @@ bool Revival::IsOnLostBranch(NodeId node, const Raft& leader) const {
 std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const {
   const GroupId group = leader.group();
   const StateMachine* const leaders_state = At(leader.self()).host()->machine(group);
+  std::vector<ReplicaOnDisk> replicas;
   for (const NodeId node : leader.configuration().Members()) {
     // A newcomer's claims are not believed. If only it has heard the lost writes, it cannot link.
     if (!leader.configuration().IsVoter(node) && At(node).serving() &&
@@ -136,12 +144,16 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
     if (raft->applied_entry() != leader.log().last()) return describe(" lags behind its leader");
     if (group == kSystemGroup) continue;
     const StateMachine* const state = At(node).host()->machine(group);
-    if (state == nullptr || leaders_state == nullptr || !AreEqual(*state, *leaders_state))
+    if (state == nullptr || leaders_state == nullptr ||
+        !AreEqual(At(node), At(leader.self()), group))
       return describe(" has another state than its leader");
     const auto sealed = sealed_.find({node, group, state->mode().era});
     if (sealed != sealed_.end() && !state->merged().Expanded().Covers(sealed->second))
       return describe(" has lost entries that it had sealed");
+    if (state->mode().mode == Mode::kStrong) replicas.push_back({raft, &At(node).disk().map});
   }
+  if (const std::optional<NodeId> diverged = FindUnrepaired(replicas, leader.configuration()))
+    return absl::StrCat("group ", group.value(), ": ", NodeName(*diverged), " stays diverged");
   return std::nullopt;
 }
 
