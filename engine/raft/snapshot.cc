@@ -288,6 +288,12 @@ bool Raft::InstallRebuilt(StepContext& context, Generation generation, const Sta
 void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChunk& chunk) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
   HeardFromLeader(context, from);
+  // A restart forgets a lost branch, and this leader may send no more appends that would show it.
+  const AppendRequest same{
+      .term = hard_.term, .prev = chunk.name.entry, .commit = {}, .entries = {}};
+  const bool is_of_other_branch =
+      same.prev.index <= commit_ ? ContradictsCommitted(same) : chunk.mode.era < mode_.era;
+  if (!needs_state_ && is_of_other_branch) return OnCommittedEntriesLost(context);
   // Nothing of it is needed: it is committed here, or the log holds that entry and goes on from it
   // (etcd 80615be threw a longer log away).
   if (!needs_state_ && chunk.name.entry.index <= commit_)
