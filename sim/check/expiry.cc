@@ -86,6 +86,7 @@ void ExpiryCheck::OnClock(NodeId node, const Reading& reading, const Input& inpu
     greatest_ = {greatest, now};
   }
   if (!process.first) process.first = {offset, now};
+  process.latest_ns = offset;
   verdicts_.Expect(Check::kTimeKeepsPace, offset <= greatest + bound_ns_, [&] {
     return absl::StrCat("cluster time on n", node.value(), " has gained ",
                         (offset - greatest) / kNsPerMs, " ms on true time, so TTLs end early");
@@ -152,7 +153,10 @@ void ExpiryCheck::CheckEstimate(NodeId node, const Request& write, std::int64_t 
   const std::optional<Offset>& first = processes_[node].first;
   const std::int64_t estimate = write.reading.date.ns - write.reading.now_ns;
   const std::int64_t allowed = bound_ns_ + DriftSince(write.reading.now_ns, now_ns);
-  verdicts_.Expect(Check::kTimeKeepsPace, first && std::abs(first->ns - estimate) <= allowed, [&] {
+  const bool is_confirmed =
+      first && std::min(std::abs(first->ns - estimate),
+                        std::abs(processes_[node].latest_ns - estimate)) <= allowed;
+  verdicts_.Expect(Check::kTimeKeepsPace, is_confirmed, [&] {
     return absl::StrCat("n", node.value(), " starts a TTL from its own wall clock, which ",
                         first ? absl::StrCat("is off by ", (estimate - first->ns) / kNsPerMs, " ms")
                               : "it has compared with no other");

@@ -59,6 +59,7 @@ class ExpiryCheck {
   };
   struct Process {
     std::optional<Offset> first;  // when it became verified
+    std::int64_t latest_ns = 0;   // a delayed notice can make the first one too small
     std::optional<Offset> least;  // that it may have from now on, before drift
     std::map<RequestId, Request> requests;
   };
