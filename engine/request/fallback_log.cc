@@ -63,7 +63,9 @@ void FallbackLog::Follow(ReplicaContext& context, const Raft& raft) {
     if (own.pending() == 0 || overlay_.last() >= OriginAt{id.origin, own.log.durable()}) continue;
     const OriginSeq after =
         overlay_.last().origin == id.origin ? overlay_.last().seq : own.decided.seq;
-    if (own.is_checked && !raft.replays() && after < own.log.durable() && !reader_.is_reading())
+    // A replay ends soon. A lost state may not, and requests wait while the keys are unknown.
+    const bool awaits_replay = raft.replays() && raft.state_fault() == StateFault::kNone;
+    if (own.is_checked && !awaits_replay && after < own.log.durable() && !reader_.is_reading())
       reader_.Read(context.step, id, own.log, after);
     return;
   }
