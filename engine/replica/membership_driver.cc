@@ -1,6 +1,7 @@
 #include "engine/replica/membership_driver.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/eventual/era_members.h"
@@ -22,11 +23,13 @@ void AddNoOpChange(const Configuration& now, ChangeConfiguration& change) {
     change.changes.push_back({ChangeKind::kAddVoter, now.incoming.front()});
 }
 
-// The remaining voter with the longest log, of those that have not failed to take over. 0: none is reachable and ready.
+// The remaining voter with the best disk and the longest log, of those that have not failed to take over. 0: none is
+// reachable and ready.
 NodeId BestSuccessor(const ReplicaContext& context, const Raft& raft) {
   const Leader& leader = *raft.leadership();
   const auto rank = [&](const Progress& peer) {
-    return std::pair(-raft.FailureRankOf(peer.node), peer.match);
+    return std::tuple(-raft.FailureRankOf(peer.node),
+                      -static_cast<int>(context.step.peers.DiskOf(peer.node)), peer.match);
   };
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {

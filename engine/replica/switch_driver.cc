@@ -1,6 +1,7 @@
 #include "engine/replica/switch_driver.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/eventual/divergence.h"
@@ -89,8 +90,9 @@ void TransferToParticipant(ReplicaContext& context, Raft& raft) {
   if (context.step.now.mono < raft.leadership()->failed_until) return;
   const NodeSet& incoming = raft.configuration().incoming;
   std::vector<NodeId> voters(incoming.begin(), incoming.end());
-  std::ranges::sort(voters, {},
-                    [&](NodeId voter) { return std::pair(raft.FailureRankOf(voter), voter); });
+  std::ranges::sort(voters, {}, [&](NodeId voter) {
+    return std::tuple(raft.FailureRankOf(voter), context.step.peers.DiskOf(voter), voter);
+  });
   for (const NodeId voter : voters) {
     if (!Contains(raft.mode().absent, voter) && raft.StartTransfer(context.step, voter))
       return context.groups.Touch(raft.group());
