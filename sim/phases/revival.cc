@@ -160,8 +160,11 @@ std::optional<std::string> Revival::FindLaggingMember(const Raft& leader) const 
 std::optional<std::string> Revival::Poll() {
   if (has_converged_) {
     std::optional<std::string> missing;
+    const Raft* const system = LeaderOf(kSystemGroup);
     for (Probe& probe : probes_) {
-      // A change of members may still have been running when the probes began.
+      // A drop or a change of members may still have been running when the probes began.
+      if (system != nullptr && At(system->self()).replica()->group(probe.group()) == nullptr)
+        continue;
       const Raft* const leader = LeaderOf(probe.group());
       if (leader != nullptr && !leader->configuration().IsVoter(probe.node())) continue;
       std::optional<std::string> awaited = probe.Poll();
