@@ -467,7 +467,10 @@ void Eras::Make(NodeId id, std::uint32_t era, Group& group, OriginAt dot,
 
 bool Eras::Finds(const Group& group, const Write& write, const Write& other) {
   const Version found = write.refreshed == Version{} ? write.replaced : write.version;
-  return found >= other.version || Stamp(other.version.ord) <= group.horizon;
+  // Every tombstone of the era outranks an inherited row, whatever its stamp.
+  const bool is_inherited = other.dot == OriginAt{};
+  return found >= other.version ||
+         (is_inherited ? group.horizon > Stamp() : Stamp(other.version.ord) <= group.horizon);
 }
 
 // Entries from there on are on no disk: their numbers are free again.
