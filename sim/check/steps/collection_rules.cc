@@ -75,6 +75,10 @@ void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVecto
   }
 }
 
+VersionVector FloorOf(const GroupStep& step, std::uint32_t era, const EraHave& report) {
+  return step.eras.Expand({step.raft.group(), era}, report.refresh_floor.value_or(report.have));
+}
+
 }  // namespace
 
 void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLedger>& ledgers) {
@@ -85,8 +89,13 @@ void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLe
     CollectionLedger& of_era = ledgers[{step.raft.group(), gossip.era}];
     const NodeId self = step.raft.self();
     of_era.epochs[self] = std::max(of_era.epochs[self], report->members);
-    of_era.floors[self].Join(step.eras.Expand({step.raft.group(), gossip.era},
-                                              report->refresh_floor.value_or(report->have)));
+    if (gossip.era == step.raft.mode().era) floor_.Join(FloorOf(step, gossip.era, *report));
+  });
+  // A crash may come before the write that a report waits for. So only one that has arrived binds a later boot.
+  step.Received<EraGossip>([&](const EraGossip& gossip) {
+    if (const auto* const report = std::get_if<EraHave>(&gossip.message))
+      ledgers[{step.raft.group(), gossip.era}].floors[step.traffic.from].Join(
+          FloorOf(step, gossip.era, *report));
   });
   if (step.era == nullptr || !step.era->fence().is_fenced() || step.installs_state()) {
     horizon_at_fence_.reset();
@@ -129,7 +138,7 @@ void CollectionRules::OnAppend(const GroupStep& step, const AppendOrigin& append
     VersionVector& seen = ledger.refreshes[dot] = merged_;
     seen.Raise(dot.origin, dot.seq);
     kCollectionRule(step,
-                    seen.Covers(ledger.floors[step.raft.self()]) ||
+                    (seen.Covers(floor_) && seen.Covers(ledger.floors[step.raft.self()])) ||
                         step.eras.WasRestored(step.raft.self(), step.era_id()),
                     "refreshes a key before it has merged what it has acknowledged");
   }

@@ -24,6 +24,7 @@ class CollectionRules {
 
   // In this boot. A snapshot may have less, but writes wait until it has caught up.
   VersionVector merged_;
+  VersionVector floor_;  // what this boot has promised, also in reports that have not arrived
   std::optional<Stamp> horizon_at_fence_;
   VersionVector released_;  // by the entries that it has applied
 };
