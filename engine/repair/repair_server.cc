@@ -28,7 +28,7 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
   if (slot != nullptr) {  // the log may have been sealed and deleted
     reply.batch.before = slot->era.logs().have().SealedEndOf(log.origin);
     const std::uint64_t end = std::min(reply.batch.before.seq.value(), kWholeLog);
-    bounds = {end, end, end};
+    bounds = {end, end, raft.state_fault() == StateFault::kNone ? end : 0};
   }
   // A recovering node may have held the entry, and acknowledged it.
   if (log.is_raft() && raft.is_recovering()) reply.verdict = RepairVerdict::kDamaged;
