@@ -573,7 +573,10 @@ void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& r
       result.is_done() && result.outcome.token.empty()) {
     LoggedAt& logged = logged_at_[slot.scope.group];
     logged.any = std::max(logged.any, result.outcome.serial);
-    if (number < sequence_end_ && !slot.summary.writes) logged.read = result.outcome.serial;
+    const auto* const run = std::get_if<RunProcedure>(&slot.request);
+    const bool only_reads = run != nullptr ? !run->procedure->footprint().writes
+                                           : number < sequence_end_ && !slot.summary.writes;
+    if (only_reads) logged.read = std::max(logged.read, result.outcome.serial);
   }
   const bool is_read = reads_in_flight_ > 0 && reads_.front().ticket.number == number;
   if (is_read || (number < sequence_end_ && slot.summary.values_returned > 0))

@@ -114,7 +114,7 @@ class Connection final : public ConnectionView {
 
   // The leader answers a logged request before this node has applied it.
   struct LoggedAt {
-    Index read;  // of the last read in a strong sequence
+    Index read;  // of the last read in a strong sequence, or procedure that only reads
     Index any;
   };
 
