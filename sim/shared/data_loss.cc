@@ -74,16 +74,34 @@ void RollBackToLogStart(DiskCopy& copy) {
 }  // namespace
 
 void DataLoss::Judge(NodeId node, std::string_view fault, absl::FunctionRef<void()> inject) {
-  const std::map<GroupId, std::string> before = FindLosses();
+  const Disks earlier = ReadDisks();
+  // A hole that a new member lacks counts as a loss until it is compacted, and must not hide this fault's loss.
+  const auto find_losses_without_earlier_holes = [&] {
+    Disks disks = ReadDisks();
+    for (auto& [id, disk] : disks) {
+      for (const std::string& key : earlier.at(id).rows.bad_log_keys)
+        disk.rows.bad_log_keys.erase(key);
+    }
+    return FindLosses(disks);
+  };
+  const auto record = [&](GroupId group, const std::string& lost) {
+    excuses_[group] =
+        absl::StrCat(" copy is left of ", lost, " of group ", group.value(), " since ",
+                     std::string(fault), " on n", node.value(), " at event ", verdicts_.event());
+  };
+  const Losses before = FindLosses(earlier);
+  const Losses before_without_holes = before.empty() ? before : find_losses_without_earlier_holes();
   for (auto& [group, excuse] : excuses_) {
     if (!before.contains(group)) excuse.clear();
   }
   inject();
-  for (const auto& [group, lost] : FindLosses()) {
-    if (before.contains(group)) continue;
-    excuses_[group] =
-        absl::StrCat(" copy is left of ", lost, " of group ", group.value(), " since ",
-                     std::string(fault), " on n", node.value(), " at event ", verdicts_.event());
+  for (const auto& [group, lost] : FindLosses(ReadDisks())) {
+    if (!before.contains(group)) record(group, lost);
+  }
+  if (!before.empty()) {
+    for (const auto& [group, lost] : find_losses_without_earlier_holes()) {
+      if (!before_without_holes.contains(group) && excuses_[group].empty()) record(group, lost);
+    }
   }
   if (!disks_.contains(node)) return;
   const Disk disk = disks_.at(node)();
@@ -96,7 +114,7 @@ std::map<GroupId, DataLoss::Loss> DataLoss::Excuses() const {
   const Disks disks = ReadDisks();
   std::map<GroupId, Loss> excuses;
   if (excuses_.empty()) return excuses;
-  const std::map<GroupId, std::string> losses = FindLosses();
+  const Losses losses = FindLosses(disks);
 
   for (const auto& [group, excuse] : excuses_) {
     if (excuse.empty() || !losses.contains(group)) continue;
@@ -111,7 +129,7 @@ bool DataLoss::MayStop() const {
   if (!Excuses().empty()) return true;
   const Disks disks = ReadDisks();
   // A copy that has saved the namespace since may have come too late for this node.
-  return !excuses_.empty() && std::ranges::none_of(FindLosses(), [&](const auto& one) {
+  return !excuses_.empty() && std::ranges::none_of(FindLosses(disks), [&](const auto& one) {
     return LimitOfLoss(disks, one.first) == Exempt::kMergedWrite &&
            MustRecoverFromRows(disks, one.first);
   });
@@ -202,6 +220,8 @@ bool DataLoss::MustRebuild(const Disks& disks, GroupId group, ClusterVersion ver
   std::uint32_t last_era = 0;
   for (const DiskCopy& copy : all)
     last_era = std::max(last_era, copy.state ? copy.state->era : last_era);
+  // An unreadable state may have been the only one that had passed the cut.
+  if (std::ranges::any_of(all, [](const DiskCopy& copy) { return !copy.state; })) ++last_era;
   for (DiskCopy& copy : repaired) {
     // The state of an absentee only supplies rows.
     for (std::uint32_t era = 0; copy.state && era < last_era; ++era) {
@@ -302,9 +322,8 @@ CopyContext DataLoss::ContextOf(GroupId group) const {
           .recovering = recovering};
 }
 
-std::map<GroupId, std::string> DataLoss::FindLosses() const {
-  const Disks disks = ReadDisks();
-  std::map<GroupId, std::string> losses;
+DataLoss::Losses DataLoss::FindLosses(const Disks& disks) const {
+  Losses losses;
   for (const GroupId group : members_.groups()) {
     if (group == kSystemGroup) continue;
     const std::vector<DiskCopy> copies = CopiesOf(disks, group);

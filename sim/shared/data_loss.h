@@ -73,11 +73,12 @@ class DataLoss {
 
  private:
   using Disks = std::map<NodeId, Disk>;
+  using Losses = std::map<GroupId, std::string>;
 
   Disks ReadDisks() const;
   std::vector<DiskCopy> CopiesOf(const Disks& disks, GroupId group) const;
   CopyContext ContextOf(GroupId group) const;
-  std::map<GroupId, std::string> FindLosses() const;
+  Losses FindLosses(const Disks& disks) const;
   bool ExistsOnAnyDisks(const Disks& disks, GroupId group) const;
   // Why the product cannot use the bytes of a lost namespace; kLastCopy: they are gone.
   Exempt LimitOfLoss(const Disks& disks, GroupId group) const;

@@ -42,6 +42,13 @@ class VerdictsTest(unittest.TestCase):
         (self.directory / 's.json').write_bytes(scenario.read_bytes())
         self.assertRegex(self.simulate('replay s.json --seed 932195286'), 'verdict +excused')
 
+    def test_a_loss_that_needs_two_faults_is_attributed_to_them(self):
+        losses = pathlib.Path(__file__).resolve().parent / 'known_losses'
+        for name in ('last_copy_behind_an_older_hole', 'only_state_past_the_cut_is_unreadable'):
+            with self.subTest(name):
+                (self.directory / 's.json').write_bytes((losses / f'{name}.json').read_bytes())
+                self.assertRegex(self.simulate('replay s.json'), 'verdict +excused')
+
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
         for cause, keys in {
