@@ -101,6 +101,7 @@ void Era::Finish(EraContext& context) {
   reads_.Serve(context, core_);
   if (core_.fence.is_fenced() && core_.fence.SetDrain(SwitchProgress(core_, writes_).OwnDrain()))
     core_.schedule.RequestAll();
+  core_.schedule.SetProvisional(context.has_log_per_boot && AreReportsProvisional(context, core_));
   for (const PeerReport& peer : core_.reports.peers()) {
     if (!peer.is_up) continue;
     sender_.Send(context, core_, peer);

@@ -154,8 +154,9 @@ struct EraContext {
   bool awaits_state = false;      // the node applies no Raft entry until it has a snapshot
   bool has_log_per_boot = false;  // the cluster is at version 7
   bool leads = false;             // the Raft log
-  bool has_stale_voters =
-      false;  // it recovers from an old disk, or has not applied a committed change
+  // The disk is an old copy, and the node has not applied again all that it may have acted on.
+  bool may_have_forgotten = false;
+  bool has_stale_voters = false;  // for that reason, or until it has applied a committed change
 };
 
 // The request has certainly had no effect.

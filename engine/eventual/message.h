@@ -65,6 +65,8 @@ struct EraHave {
   std::vector<MemberProgress> progress = {};  // with the tips
   WriterId writer = {};                       // that the sender appends to; needs cluster version 7
   Digest writers = {};  // with `writer`: of all members' writers, as the sender knows them
+  // With `writer`: `have` counts towards no quorum write, because the era may end without some of it.
+  bool is_provisional = false;
   friend bool operator==(const EraHave&, const EraHave&) = default;
 };
 // "Send me what you hold beyond this, of origins that are not yours." Answered by entries, once. `have` is not all durable:

@@ -27,30 +27,38 @@ class OwnLogCopies {
   OwnLogCopies(const EraContext& context, const EraCore& core) {
     const OriginLog& log = core.logs.own_log();
     members_.push_back(log.durable());
-    if (Contains(context.voters, core.self)) voters_ = members_;
+    if (Contains(context.voters, core.self)) quorum_ = voters_ = members_;
     for (const PeerReport& peer : core.reports.peers()) {
       // A peer with a later configuration may be of no majority that counts any more, and may know of more members.
       const bool counts = peer.has_reported && peer.members_epoch <= context.members_epoch &&
                           !context.has_stale_voters && !core.forks.Has(peer.node, core.logs.own());
       members_.push_back(counts ? peer.have.Of(core.logs.own()) : OriginSeq());
       // A learner may be gone soon.
-      if (Contains(context.voters, peer.node)) voters_.push_back(members_.back());
+      if (!Contains(context.voters, peer.node)) continue;
+      voters_.push_back(members_.back());
+      // A peer that does not know its writer yet cannot mark its report.
+      const bool is_unmarked = core.logs.own().boot != BootId() && peer.last.writer == WriterId();
+      quorum_.push_back(peer.last.is_provisional || is_unmarked ? OriginSeq() : members_.back());
     }
     std::sort(members_.begin(), members_.end(), std::greater<>());
     std::sort(voters_.begin(), voters_.end(), std::greater<>());
+    std::sort(quorum_.begin(), quorum_.end(), std::greater<>());
   }
 
   OriginSeq HeldAnywhere() const { return members_.front(); }
   // The last entry that has this many copies.
   OriginSeq HeldBy(Copies copies) const {
     if (copies == kAllCopies) return members_.back();
-    const std::size_t others = copies == kQuorumOfCopies ? voters_.size() / 2 : copies.value() - 1U;
+    if (copies == kQuorumOfCopies)
+      return quorum_.empty() ? OriginSeq() : quorum_[quorum_.size() / 2];
+    const std::size_t others = copies.value() - 1U;
     return others < voters_.size() ? voters_[others] : OriginSeq();
   }
 
  private:
-  absl::InlinedVector<OriginSeq, 8> members_;  // both descend
+  absl::InlinedVector<OriginSeq, 8> members_;  // all descend
   absl::InlinedVector<OriginSeq, 8> voters_;
+  absl::InlinedVector<OriginSeq, 8> quorum_;  // of the voters, without provisional reports
 };
 
 }  // namespace

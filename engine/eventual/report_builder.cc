@@ -18,6 +18,10 @@ void AddTips(const EraContext& context, const EraCore& core, EraHave& report) {
 
 }  // namespace
 
+bool AreReportsProvisional(const EraContext& context, const EraCore& core) {
+  return context.may_have_forgotten || context.only_wanted || core.fence.is_fenced();
+}
+
 void SendReportIfDue(EraContext& context, EraCore& core, const OwnWrites& writes,
                      const PeerReport& peer) {
   if (!core.schedule.IsDue(peer.node, context.now)) return;
@@ -43,6 +47,7 @@ void SendReportIfDue(EraContext& context, EraCore& core, const OwnWrites& writes
   if (core.logs.own().boot != BootId()) {
     report.writer = core.logs.own();
     report.writers = core.reports.DigestOfWriters(report.writer);
+    report.is_provisional = AreReportsProvisional(context, core);
   }
   // A switch compares rows, and must not take a forked log for a diverged state.
   const bool is_drained = report.still && core.fence.is_fenced();

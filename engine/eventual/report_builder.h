@@ -12,4 +12,7 @@ namespace quorate {
 void SendReportIfDue(EraContext& context, EraCore& core, const OwnWrites& writes,
                      const PeerReport& peer);
 
+// A restored node accepts entries until it learns again of a fence that it has forgotten. Those are not in the cut.
+bool AreReportsProvisional(const EraContext& context, const EraCore& core);
+
 }  // namespace quorate

@@ -5,6 +5,7 @@
 // Time: monotonic.
 #pragma once
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "engine/eventual/era_context.h"
@@ -18,6 +19,10 @@ class ReportSchedule {
 
   void Request(NodeId node);
   void RequestAll();
+  // Quorum writes may be waiting for the first report that is not provisional.
+  void SetProvisional(bool is_provisional) {
+    if (std::exchange(is_provisional_, is_provisional) && !is_provisional) RequestAll();
+  }
   // The report also asks the peer to send its unacknowledged entries again.
   void RequestResend(NodeId node);
   // The peer has asked for a report, for a quorum read.
@@ -59,6 +64,7 @@ class ReportSchedule {
   };
 
   std::vector<Peer> peers_;
+  bool is_provisional_ = false;
 };
 
 }  // namespace quorate

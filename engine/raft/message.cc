@@ -99,6 +99,7 @@ std::string Show(const EraMessage& message) {
                         },
                         [](const EraHave& m) {
                           return absl::StrCat(" have=", Render(m.have), m.gap ? " gap" : "",
+                                              m.is_provisional ? " provisional" : "",
                                               " round=", m.round, " members=", m.members);
                         },
                         [](const EraPull& m) { return absl::StrCat(" pull=", Render(m.have)); },

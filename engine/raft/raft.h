@@ -241,6 +241,8 @@ class Raft {
   // The disk is an old copy: this node completes no majority until it has recovered (recovery.cc).
   void BeginRecovery(StepContext& context);
   bool is_recovering() const { return hard_.is_recovering; }
+  // A recovery ends once the log is committed, which may be long before it is applied.
+  bool may_have_forgotten() const { return is_recovering() || applied_.index < recovered_at_; }
   // Whether a heartbeat may end the peer's recovery.
   bool HasRecovered(const Progress& peer) const;
   // When this node last saw that old disks may have lost acknowledged writes; nullopt: not in this boot.
@@ -480,6 +482,7 @@ class Raft {
   LateState late_;
   Index acted_;  // known to be committed when the node was started
   PersistSeq acts_since_;
+  Index recovered_at_;  // the entry that has ended a recovery in this boot
   // No entry behind it ended an eventual era. After a start nobody knows more than where the log ended.
   Index maybe_end_;
   Index maybe_switch_;  // no entry behind it asks for another mode

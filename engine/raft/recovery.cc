@@ -26,6 +26,7 @@ void Raft::EndRecoveryAt(StepContext& context, Index entry) {
   if (!hard_.is_recovering || commit_ < entry) return;
   if (group_ == kSystemGroup && (applied_.index < entry || context.is_catalogue_replaying)) return;
   hard_.is_recovering = false;
+  recovered_at_ = entry;
   SaveHardState(context);
   if (Leader* leader = std::get_if<Leader>(&role_)) Remove(leader->recovering, self_);
 }

@@ -500,6 +500,7 @@ void Raft::InstallState(StepContext& context) {
   stands_for(maybe_switch_);
   stands_for(maybe_end_);
   stands_for(acted_);
+  stands_for(recovered_at_);
   rows_of_ = incoming.rows_of;
   SOMETIMES(needs_state_, "era.rows_replaced");
   needs_state_ = false;

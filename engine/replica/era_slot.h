@@ -20,7 +20,7 @@ struct EraSlot {
   Era era;
   NodeSet members = {};  // of the applied configuration and of later ones
   // As of the last update of `members`: the latest configuration, that of an incoming snapshot, whether the first is applied,
-  // and whether the node recovers.
+  // and whether the node may have forgotten one.
   std::tuple<Index, Index, bool, bool> seen = {};
   NodeSet voters = {};
   std::uint64_t members_epoch = 0;

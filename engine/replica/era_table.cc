@@ -28,9 +28,8 @@ void SetEraVoters(EraSlot& slot, const Catalogue& catalogue, const Configuration
   slot.planned.reset();  // it was planned for other members
 }
 
-// A recovery ends once the log is committed, which may be long before its changes of members are applied.
 bool MayHaveStaleVoters(const Raft& raft, const EraSlot& slot) {
-  return raft.is_recovering() ||
+  return raft.may_have_forgotten() ||
          (raft.configuration().epoch > slot.members_epoch &&
           raft.ConfigurationAt(raft.commit()).configuration.epoch > slot.members_epoch);
 }
@@ -123,6 +122,7 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .awaits_state = raft.needs_state() || raft.incoming().has_value(),
           .has_log_per_boot = HasLogPerBoot(step.version, slot.era),
           .leads = raft.leads(),
+          .may_have_forgotten = raft.may_have_forgotten(),
           .has_stale_voters = MayHaveStaleVoters(raft, slot)};
 }
 
@@ -150,7 +150,7 @@ void EraTable::FollowLaterMembers(ReplicaContext& context, GroupId group) {
   const std::optional<Incoming>& incoming = raft->incoming();
   const std::tuple seen(Next(raft->configuration_index()),
                         incoming ? Next(incoming->configuration_index) : Index(),
-                        raft->applied() >= raft->configuration_index(), raft->is_recovering());
+                        raft->applied() >= raft->configuration_index(), raft->may_have_forgotten());
   for (auto it = slots_.lower_bound({group, 0}); it != slots_.end() && it->second.group == group;
        ++it) {
     if (std::exchange(it->second.seen, seen) == seen) continue;

@@ -59,7 +59,8 @@ enum class EraTag : std::uint8_t {
   kHaveWithTips = 6,
   kHaveWithProgress = 9,
   kEnded = 10,
-  kHaveWithWriter = 11,  // `writer` and `writers`, and then a report with its own tag
+  kHaveWithWriter = 11,   // `writer` and `writers`, and then a report with its own tag
+  kProvisionalHave = 12,  // the same, with `is_provisional`
 };
 
 class WireEncoder : public Encoder {
@@ -525,7 +526,8 @@ void Put(WireEncoder& out, const EraGossip& m) {
                  [&](const EraEntries& e) { tagged(EraTag::kEntries, e); },
                  [&](const EraHave& h) {
                    if (h.writer != WriterId()) {
-                     tagged(EraTag::kHaveWithWriter, h.writer);
+                     tagged(h.is_provisional ? EraTag::kProvisionalHave : EraTag::kHaveWithWriter,
+                            h.writer);
                      Put(out, h.writers);
                    }
                    tagged(TagOf(h), h);
@@ -539,6 +541,7 @@ void Put(WireEncoder& out, const EraGossip& m) {
 void GetEraMessage(Decoder& in, EraTag tag, EraGossip& m) {
   switch (tag) {
     case EraTag::kHaveWithWriter:
+    case EraTag::kProvisionalHave:
       break;
     case EraTag::kEntries:
       return Get(in, m.message.emplace<EraEntries>());
@@ -570,7 +573,8 @@ void Get(Decoder& in, EraGossip& m) {
   if (era > std::numeric_limits<std::uint32_t>::max()) return in.Fail();
   m.era = static_cast<std::uint32_t>(era);
   const auto tag = static_cast<EraTag>(in.U8());
-  if (tag != EraTag::kHaveWithWriter) return GetEraMessage(in, tag, m);
+  if (tag != EraTag::kHaveWithWriter && tag != EraTag::kProvisionalHave)
+    return GetEraMessage(in, tag, m);
   const WriterId writer = DecodeWriter(in);
   const Digest writers{in.U64()};
   GetEraMessage(in, static_cast<EraTag>(in.U8()), m);
@@ -578,6 +582,7 @@ void Get(Decoder& in, EraGossip& m) {
   if (report == nullptr || writer == WriterId()) return in.Fail();
   report->writer = writer;
   report->writers = writers;
+  report->is_provisional = tag == EraTag::kProvisionalHave;
 }
 
 void Put(WireEncoder& out, WallTime wall) { out.U64(static_cast<std::uint64_t>(wall.ns)); }

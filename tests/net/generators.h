@@ -218,6 +218,7 @@ inline EraGossip AnyGossip() {
       if (AnyFlag()) {
         std::get<EraHave>(gossip.message).writer = {Any<OriginId>(), BootId(1 + AnySize(1000))};
         std::get<EraHave>(gossip.message).writers = Digest{AnyU64()};
+        std::get<EraHave>(gossip.message).is_provisional = AnyFlag();
       }
       if (AnyFlag()) {
         std::get<EraHave>(gossip.message).progress = {
