@@ -144,7 +144,7 @@ struct SnapshotReply {
   Term term;
   SnapshotName name;  // repeated
   SnapshotVerdict verdict;
-  std::uint64_t next = 0;
+  std::uint64_t next = 0;  // the chunk; with kHolds, how many log entries follow `match`
   Index match;
   bool is_recovering = false;
   friend bool operator==(const SnapshotReply&, const SnapshotReply&) = default;

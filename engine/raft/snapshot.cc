@@ -185,7 +185,9 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
     case SnapshotVerdict::kHolds:
       if (reply.match > log_.last().index) return context.out.Drop(DropReason::kMalformed);
       // A follower on a lost branch gives up its log for the snapshot. Its next refusal then counts like one after a restart.
-      if (peer->needs_state && reply.match < peer->match) peer->match_boot = BootNumber();
+      if (peer->needs_state && reply.match < peer->match &&
+          reply.next < (peer->match - reply.match).value())
+        peer->match_boot = BootNumber();
       peer->needs_state = false;
       OnAccepted(context, *leader, *peer, reply.match);
       if (leads() && configuration().joint()) DriveConfiguration(context);
@@ -386,11 +388,12 @@ void Raft::WantChunk(StepContext& context) {
 void Raft::ReplyHolds(StepContext& context, NodeId to, const SnapshotName& name) {
   const PersistSeq after = log_.WriteOf(name.entry.index);
   Send(context, to,
-       SnapshotReply{.term = hard_.term,
-                     .name = name,
-                     .verdict = SnapshotVerdict::kHolds,
-                     .next = 0,
-                     .match = name.entry.index},
+       SnapshotReply{
+           .term = hard_.term,
+           .name = name,
+           .verdict = SnapshotVerdict::kHolds,
+           .next = (std::max(log_.last().index, name.entry.index) - name.entry.index).value(),
+           .match = name.entry.index},
        after);
 }
 
