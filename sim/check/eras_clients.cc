@@ -247,8 +247,10 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
   EntryWrites entry{.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp)};
   entry.latest_ms = std::max(entry.earliest_ms, group.latest_date_ms);
   std::set<std::string> refreshed;
+  bool reads_rows = false;
   for (const Txn& txn : batch.txns) {
     const TxnShape shape = ShapeOf(txn);
+    reads_rows = reads_rows || (!shape.writes && !shape.keys.empty()) || !shape.refreshed.empty();
     for (const std::string& key : shape.keys) entry.keys.try_emplace(key);
     refreshed.insert(shape.refreshed.begin(), shape.refreshed.end());
   }
@@ -295,14 +297,14 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
     if (about.before.empty() || (!is_written && floor == nullptr && last_own == nullptr))
       about.before.emplace_back();
   }
-  verdicts_.Expect(Check::kEventualResult,
-                   (!refreshed.empty() && IsSpoiled(id, asked.era.group)) ||
-                       IsRightReplyToWrites(batch, reply, entry),
-                   [&] {
-                     return absl::StrCat(Where(id, asked.era), "the reply ", Render(reply),
-                                         " or the entry ", Show(dot), " does not follow from ",
-                                         Render(Command(Transactions{std::string(*bytes)})));
-                   });
+  verdicts_.Expect(
+      Check::kEventualResult,
+      (reads_rows && IsSpoiled(id, asked.era.group)) || IsRightReplyToWrites(batch, reply, entry),
+      [&] {
+        return absl::StrCat(Where(id, asked.era), "the reply ", Render(reply), " or the entry ",
+                            Show(dot), " does not follow from ",
+                            Render(Command(Transactions{std::string(*bytes)})));
+      });
 }
 
 void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
