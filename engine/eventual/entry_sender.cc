@@ -102,8 +102,8 @@ void EntrySender::Send(EraContext& context, EraCore& core, const PeerReport& rep
 void EntrySender::Push(EraContext& context, EraCore& core, const PeerReport& report, Peer& peer) {
   const OriginLog& log = core.logs.own_log();
   const OriginSeq held = report.have.Of(core.logs.own());
-  if (held > log.last().seq) return;
   PushWindow& window = peer.window;
+  if (held > log.last().seq) return window.CancelTimeout();
   window.CheckTimeout(context.options, context.now, log, held);
   while (const std::size_t capacity = window.Capacity(context.options, log, held)) {
     const std::size_t count =

@@ -34,6 +34,7 @@ class PushWindow {
   bool OnPull(OriginSeq after, OriginSeq held);
   // Goes back to `held` if the timeout has passed.
   void CheckTimeout(const EraOptions& options, MonoTime now, const OriginLog& log, OriginSeq held);
+  void CancelTimeout() { resend_at_ = kNever; }
   // How many entries after `sent` may be sent now. 0 also if there are none, or if they have been compacted.
   std::size_t Capacity(const EraOptions& options, const OriginLog& log, OriginSeq held) const;
   // Requires: last > sent.

@@ -598,6 +598,22 @@ TEST(EraAlone, ServesItsOwnEntriesToWhoSaysThatItHoldsLessThanItDoes) {
   EXPECT_TRUE(served);
 }
 
+// A snapshot can seal the own log of a restored node while its entries are in flight.
+TEST(EraAlone, CancelsTheResendTimerForAPeerThatIsAheadOfTheOwnLog) {
+  LoneEra lone{.era = Era(kA, OriginId(1), 0, {}, Stamp()), .members = {kA, kB}};
+  lone.StartWithTombstone();
+  EraCore core = lone.era.core();
+  EraHave report;
+  report.have.Raise(OriginId(1), OriginSeq(5));
+  core.reports.Record(kB, report);
+  EntrySender sender;
+  sender.SetPeers({kB});
+  sender.window(kB).OnSent(lone.now, OriginSeq(1));
+  ASSERT_NE(sender.window(kB).resend_at(), kNever);
+  lone.Step(true, [&](EraContext& context) { sender.Send(context, core, *core.reports.Find(kB)); });
+  EXPECT_EQ(sender.window(kB).resend_at(), kNever);
+}
+
 TEST(EraAlone, ASkipIsPassedOnOnlyAfterItsWrite) {
   LoneEra lone{.era = Era(kA, OriginId(1), 0, {}, Stamp()), .members = {kA, kB, kC}};
   lone.Step(true, [&](EraContext& context) {
