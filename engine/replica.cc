@@ -227,6 +227,12 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       },
       [&](const TransferLeadership& in) { OnTransfer(context, in); },
       [&](const ChangeConfiguration& in) {
+        // A removed node serves nothing, so it must not come to lead a namespace.
+        const auto adds_removed_node = [&](const MemberChange& one) {
+          return one.kind != ChangeKind::kRemove && Removal::IsFinal(context, one.node);
+        };
+        if (std::ranges::any_of(in.changes, adds_removed_node))
+          return step.out.RefuseProposal(DropReason::kMalformed);
         // The group counts a refusal.
         InGroup(in.group, [&](Raft& raft) { raft.ProposeConfiguration(step, in).IgnoreError(); });
       },
