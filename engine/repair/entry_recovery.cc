@@ -1,6 +1,7 @@
 #include "engine/repair/entry_recovery.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "engine/rows/row.h"
@@ -17,10 +18,11 @@ bool IsInCountingOrder(const EventualWrite& a, const EventualWrite& b) {
 
 class EntrySearch {
  public:
-  EntrySearch(const OriginPlace& start, const GapAnchor& anchor,
+  // Assumes that the gap has written the rows with timestamps above `after`.
+  EntrySearch(const OriginPlace& start, Stamp after, const GapAnchor& anchor,
               const std::multimap<Stamp, MapRow>& rows)
-      : anchor_(anchor), batch_{{}, start, {}} {
-    for (auto row = rows.upper_bound(start.stamp); row != rows.end(); ++row) {
+      : anchor_(anchor), after_(after), batch_{{}, start, {}} {
+    for (auto row = rows.upper_bound(after); row != rows.end(); ++row) {
       if (writes_.empty() || entries().back().stamp != row->first) {
         entries().push_back({row->first, {}});
         writes_.emplace_back();
@@ -86,7 +88,7 @@ class EntrySearch {
     constexpr std::uint64_t kCountersTried = 4;
     entries().insert(entries().begin(), OriginEntry());
     std::size_t at = 0;
-    for (std::uint64_t ms = MillisOf(batch_.before.stamp);
+    for (std::uint64_t ms = MillisOf(after_);
          ms <= MillisOf(anchor_.place.stamp) && spent_ <= budget_; ++ms) {
       for (std::uint64_t counter = 0; counter < kCountersTried; ++counter) {
         entries()[at].stamp = Stamp((ms << kCounterBits) + counter);
@@ -99,11 +101,27 @@ class EntrySearch {
   }
 
   const GapAnchor& anchor_;
+  Stamp after_;
   LogBatch batch_;
   std::vector<std::vector<EventualWrite>> writes_;  // of each entry
   std::size_t budget_ = 0;
   std::size_t spent_ = 0;
 };
+
+// A row does not name its boot, and the start of a log has no timestamp. So the oldest rows may be of an earlier log.
+// Returns the bounds that leave as many timestamps as the gap has entries, or up to two fewer for entries without writes.
+std::vector<Stamp> LowerBoundsOfGap(const OriginPlace& start, const GapAnchor& anchor,
+                                    const std::multimap<Stamp, MapRow>& rows) {
+  std::vector<Stamp> bounds = {start.stamp};
+  if (start.seq != OriginSeq()) return bounds;
+  std::uint64_t later = 0;
+  for (auto row = rows.end(); row != rows.begin() && later <= anchor.last_unreadable(); ++later) {
+    const Stamp stamp = std::prev(row)->first;
+    if (later + 2 >= anchor.last_unreadable()) bounds.push_back(stamp);
+    row = rows.lower_bound(stamp);
+  }
+  return bounds;
+}
 
 }  // namespace
 
@@ -136,9 +154,11 @@ bool EntryRecovery::AddPage(std::string_view bytes, const Options& options) {
 std::optional<LogBatch> EntryRecovery::Recover(const Options& options) const {
   REQUIRE(!starts_.empty());
   for (const OriginPlace& start : starts_) {
-    if (std::optional<LogBatch> batch =
-            EntrySearch(start, anchor_, rows_).Run(options.max_recovery_search_bytes))
-      return batch;
+    for (const Stamp after : LowerBoundsOfGap(start, anchor_, rows_)) {
+      if (std::optional<LogBatch> batch =
+              EntrySearch(start, after, anchor_, rows_).Run(options.max_recovery_search_bytes))
+        return batch;
+    }
   }
   return std::nullopt;
 }
