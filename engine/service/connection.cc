@@ -496,7 +496,9 @@ void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot
     reads_.push_back(
         {ticket, {.scope = scope, .required_mode = scope.required_mode}, *std::move(gets)});
   } else if (const auto* const wait = std::get_if<AwaitReplicas>(&slot.request)) {
-    parts.waits.ForReplicas(context, ticket, *wait, scope.group, tokens_.LatestOf(scope.group));
+    const auto logged = logged_at_.find(scope.group);
+    parts.waits.ForReplicas(context, ticket, *wait, scope.group, tokens_.LatestOf(scope.group),
+                            logged == logged_at_.end() ? Index() : logged->second.to_replicate);
     if (wait_limit_) parts.waits.Shorten(id_, context.now.mono + *wait_limit_);
   } else {
     parts.calls.Start(context, ticket, scope, std::move(slot.request));
@@ -573,6 +575,7 @@ void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& r
       result.is_done() && result.outcome.token.empty()) {
     LoggedAt& logged = logged_at_[slot.scope.group];
     logged.any = std::max(logged.any, result.outcome.serial);
+    logged.to_replicate = std::max(logged.to_replicate, logged.any);
     const auto* const run = std::get_if<RunProcedure>(&slot.request);
     const bool only_reads = run != nullptr ? !run->procedure->footprint().writes
                                            : number < sequence_end_ && !slot.summary.writes;

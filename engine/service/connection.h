@@ -116,6 +116,7 @@ class Connection final : public ConnectionView {
   struct LoggedAt {
     Index read;  // of the last read in a strong sequence, or procedure that only reads
     Index any;
+    Index to_replicate;  // like `any`, but never forgotten
   };
 
   Slot& SlotOf(std::uint64_t number) { return slots_[static_cast<std::size_t>(number - first_)]; }

@@ -30,9 +30,10 @@ bool DrainsClosedOrEarlierEra(const Replica& replica, GroupId group) {
 }  // namespace
 
 void Waits::ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
-                        GroupId group, const Payload& token) {
+                        GroupId group, const Payload& token, Index logged) {
   const Raft* const raft = context.replica().group(group);
-  const Holders holders{group, token, raft == nullptr ? Index() : raft->commit(), request.count};
+  const Index commit = std::max(logged, raft == nullptr ? Index() : raft->commit());
+  const Holders holders{group, token, commit, request.count};
   Add(context, ticket, {holders, request.timeout ? context.now.mono + *request.timeout : kNever});
 }
 
@@ -69,13 +70,16 @@ bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
   // A late write is replicated by the entry that decides it.
   const bool is_late = NamesLateWrites(replica, wanted.group, wanted.token) ||
                        DrainsClosedOrEarlierEra(replica, wanted.group);
-  if (std::exchange(wanted.is_late, is_late) && raft != nullptr) wanted.commit = raft->commit();
+  if (std::exchange(wanted.is_late, is_late) && raft != nullptr)
+    wanted.commit = std::max(wanted.commit, raft->commit());
   if (raft != nullptr)
     wanted.commit = std::max(wanted.commit, EndWithAbsentees(*raft, wanted.token));
+  // A replica that lags behind the connection's writes does not know which voters have committed them.
+  const bool is_unknown = is_late || (raft != nullptr && raft->commit() < wanted.commit);
   const std::size_t count =
-      is_late ? 0 : replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
+      is_unknown ? 0 : replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
   const bool may_learn_more = raft != nullptr && !replica.removal().is_removed() &&
-                              (is_late || raft->mode().mode == Mode::kEventual || raft->leads());
+                              (is_unknown || raft->mode().mode == Mode::kEventual || raft->leads());
   if (!is_due && may_learn_more && std::cmp_less(count, wanted.count)) return false;
   Result result = Done();
   result.body = Replicas{.count = count};

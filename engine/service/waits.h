@@ -14,9 +14,10 @@ namespace quorate::service {
 class Waits {
  public:
   // `token`: what the connection has written in an eventual namespace. In a strong one it waits for everything that is
-  // committed now. Only the leader learns of more copies than a majority there, so other nodes answer at once.
+  // committed now, and for `logged`, the connection's last entry. Only the leader learns of more copies than a majority
+  // there, so other nodes answer as soon as they know the voters at that entry.
   void ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
-                   GroupId group, const Payload& token);
+                   GroupId group, const Payload& token, Index logged);
   // Finishes with `result` once this node has applied the catalogue up to its serial index, or after an election timeout.
   void ForCatalogue(const Context& context, Ticket ticket, Result result);
   // The connection's waits end by then.

@@ -413,7 +413,7 @@ constexpr CommandInfo kCommands[] = {
     {"wait", 3, kOpen, kNoKeys, "members ms",
      "Waits until the given number of other members hold this client's writes, or until the "
      "timeout (0: no timeout), and returns how many hold them. In a strong namespace only the "
-     "leader can count beyond a majority; other nodes reply immediately.",
+     "leader can count beyond a majority; other nodes do not wait for more.",
      RunWait},
     {"watch", -2, kRead, kAllKeys, "key…",
      "Watches keys: EXEC aborts the transaction if any of them has changed.", RunWatch},
