@@ -89,7 +89,7 @@ class Replica {
   // Whether the group has the members that the catalogue wants, or newer ones.
   bool HasWantedMembers(const Raft& raft) const;
   const ClusterClock& clock() const { return time_.clock(); }
-  // The command that makes this node's wall clock the calendar, and moves cluster time past every HLC timestamp here.
+  // The command that makes the median wall clock the calendar, and moves cluster time past every HLC timestamp here.
   SetCalendar CalendarFromWallClock(Now now) const;
   ClusterVersion cluster_version() const { return catalogue().version(); }
   // 0 until it is durable, so that a node which has shown the ID to a peer never comes back without it.

@@ -104,7 +104,7 @@ struct MembershipStatus {
   std::optional<PendingChange> pending = {};
 };
 
-// What it would mean to make this node's wall clock the cluster's calendar.
+// What it would mean to make the median wall clock the cluster's calendar.
 struct ClockReset {
   SetCalendar calendar;
   std::int64_t correction_ms = 0;

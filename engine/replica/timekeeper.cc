@@ -86,8 +86,10 @@ SetCalendar Timekeeper::CalendarFromWallClock(const EraTable& eras, Now now) con
   std::uint64_t time_ms = MillisOf(clock_.DateAt(now));
   for (const auto& [key, slot] : eras.slots())
     time_ms = std::max(time_ms, MillisOf(slot.era.clock().last()));
-  return {.offset_ms = static_cast<std::int64_t>(time_ms - MillisOf(now.wall)),
-          .floor_ms = time_ms};
+  // A cold start adds the offset to the median, so this node's own skew must not be part of it.
+  const Duration own = clock_.OwnError(now);
+  const WallTime median{now.wall.ns + (clock_.MedianError(now).value_or(own) - own).ns};
+  return {.offset_ms = static_cast<std::int64_t>(time_ms - MillisOf(median)), .floor_ms = time_ms};
 }
 
 }  // namespace quorate

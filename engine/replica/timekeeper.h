@@ -31,7 +31,7 @@ class Timekeeper {
   void RefreshFloor(ReplicaContext& context);
   MonoTime NextWakeup(const GroupSet& groups) const;
 
-  // The command that makes this node's wall clock the calendar, and moves cluster time past every HLC timestamp here.
+  // The command that makes the median wall clock the calendar, and moves cluster time past every HLC timestamp here.
   SetCalendar CalendarFromWallClock(const EraTable& eras, Now now) const;
   const ClusterClock& clock() const { return clock_; }
   TimeFloor& floor() { return floor_; }

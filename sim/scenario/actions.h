@@ -541,7 +541,7 @@ struct OperationAction {
       {"hand_over", "", FaultClass::kNone, Ends::kAtOnce,
        "A node transfers every leadership that it has, as before a shutdown."},
       {"reset_clock", "", FaultClass::kNone, Ends::kAtOnce,
-       "An operator sets the calendar from a node's wall clock, if a majority agrees with it."},
+       "An operator sets the calendar from the median wall clock, if the node's agrees with it."},
       {"create_namespace", "", FaultClass::kNone, Ends::kAtOnce,
        "An operator creates one of the scenario's namespaces, which may exist already."},
       {"flush_namespace", "", FaultClass::kNone, Ends::kAtOnce,
