@@ -40,11 +40,16 @@ void ReportRestore(Shared& shared, NodeId node, GroupId group, const std::option
     Mark(shared, "fork.node_restored");
     shared.has_restored_origins = true;
   }
-  if (const std::optional<OriginAt> lost = eras.FindNeededButLost(group);
-      lost && !shared.IsLeftOut(group))
-    shared.Grant(Exempt::kLastCopy, group,
-                 Cat("no copy is left of ", Show(*lost), " of group ", group.value(),
-                     " since the restore of ", NodeName(node)));
+  const std::optional<OriginAt> lost = eras.FindNeededButLost(group);
+  if (!lost || shared.IsLeftOut(group)) return;
+  const std::string loss = Cat("no copy is left of ", Show(*lost), " of group ", group.value(),
+                               " since the restore of ", NodeName(node));
+  // Other namespaces wait for the entry. A sole member goes on without it.
+  if (shared.members.LoggedVoterSets(group) == std::vector<NodeSet>{{node}}) {
+    shared.Grant(Exempt::kMostDisksOld, kEveryGroup, loss);
+  } else {
+    shared.Grant(Exempt::kLastCopy, group, loss);
+  }
 }
 
 }  // namespace
