@@ -239,7 +239,8 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
     journal_.Say("node.stopped", {{"why",
                                    "the data directory is an old copy: a peer has seen a later "
                                    "boot of this node, or this machine was resumed from a snapshot "
-                                   "of its memory; keep the directory, and replace this member"}});
+                                   "of its memory; keep the directory, and see \"A forked log\" in "
+                                   "the manual before you replace this member"}});
     return kDataLost;
   }
   if (host_.needs_restart() || set_aside_.needs_restart()) {

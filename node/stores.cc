@@ -276,9 +276,11 @@ void ShareCacheWithIndexes(const Settings& settings, Stores& stores) {
 absl::Status CheckNotRefused(const std::string& data) {
   if (std::error_code error; !std::filesystem::exists(data + kRefused, error))
     return error ? StatusOfPath(data + kRefused, error) : absl::OkStatus();
-  return absl::DataLossError(data +
-                             ": the data directory is an old copy: a peer has seen a later boot of "
-                             "this node; replace this member");
+  return absl::DataLossError(
+      data +
+      ": the data directory is an old copy: a peer has seen a later boot of "
+      "this node; keep the directory, and see \"A forked log\" in the manual before "
+      "you replace this member");
 }
 
 absl::Status InitStores(const Settings& settings) { return Init(settings, false); }

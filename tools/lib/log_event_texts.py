@@ -58,8 +58,8 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.stopped': (
             'A fatal error stopped the node: corrupt data, a forked log or an old copy of the data directory (exit code 65), or '
             'a failed disk operation (74).',
-            'After 74, check the disk and restart. After 65, see [corruption](../operate/repair.md#corruption); for an old copy, '
-            '[replace the member](../operate/members.md); for `origin-forked`, see [a forked log](../operate/forked-log.md).'),
+            'After 74, check the disk and restart. After 65, see [corruption](../operate/repair.md#corruption); for an old copy '
+            'or `origin-forked`, see [a forked log](../operate/forked-log.md).'),
     },
     'Peers': {
         'peer.up': ('A link to the peer is established. `boot` is the number of the peer\'s boot.', ''),
@@ -261,5 +261,5 @@ The values of `why` in `peer.frame_rejected`:
 | `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy and replace the member. |
 | `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
 | `own-past` | The peer has seen a later boot or write of this node, so this node runs on an old copy, or the peer belongs to another \
-cluster. See [cluster identity](../operate/members.md#cluster-identity). | If the node stops, replace this member. |
+cluster. See [cluster identity](../operate/members.md#cluster-identity). | If the node stops, see [a forked log](../operate/forked-log.md). |
 '''
