@@ -157,7 +157,7 @@ class OldDiskTest(ClusterCase):
                 with self.cluster.client(node, name) as client:
                     wait_until(lambda: client.rows() == dict.fromkeys(keys, 'first'), f'node {node} has all keys of {name}')
 
-    def test_an_unfinished_fork_repair_of_the_last_release_stops_its_node(self):
+    def test_an_unfinished_fork_repair_of_the_last_release_stops_its_node_and_can_be_salvaged(self):
         self.unpack('fork-repair.tar.xz')
         self.cluster.start(NODE, 1, 2)
         with contextlib.suppress(AssertionError):  # it may exit before it listens
@@ -167,6 +167,16 @@ class OldDiskTest(ClusterCase):
         del self.cluster.processes[3]
         with self.cluster.client(1, 'carts') as client:
             self.assertEqual(client.retry('GET', 'forgotten999'), b'first')
+
+        self.cluster.kill()
+        (self.folder / 'rescue').mkdir()
+        rescue = self.enterContext(Cluster(self.folder / 'rescue', PORT + 40, size=1, cluster='rescue'))
+        salvage = rescue.run(NODE, 'alone', *map(self.cluster.data, self.cluster.ids), '--salvage', *rescue.arguments(1))
+        self.assertEqual(salvage.returncode, 0, salvage.stderr)
+        rescue.start(NODE, 1)
+        keys = ['common0', 'common1', *(f'{prefix}{number}' for prefix in ('forgotten', 'alone') for number in range(1000))]
+        with rescue.client(1, 'carts') as client:
+            self.assertEqual(client.rows(), dict.fromkeys(keys, 'first'))
 
     def test_no_node_is_safe_to_stop_while_one_recovers(self):
         self.snapshot(3)
