@@ -410,6 +410,33 @@ class LateWritesTest(unittest.TestCase):
                 self.assertEqual(cluster.events(node, event), [])
 
 
+class TokenTest(unittest.TestCase):
+    def test_tokens_stay_valid_across_an_upgrade_and_later_boots(self):
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        cluster.create(OLD)
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'carts', 'eventual')
+        tokens = {}
+
+        def write_and_read(stage):
+            for node in cluster.ids:
+                with cluster.client(node, 'carts') as client:
+                    client.retry('SET', f'{stage}:{node}', stage)
+                    tokens[f'{stage}:{node}', stage] = client.retry('KV.GET', f'{stage}:{node}', 'META')[-1]
+            for node in cluster.ids:
+                with cluster.client(node, 'carts') as client:
+                    for (key, value), token in tokens.items():
+                        self.assertEqual(client.retry('KV.GET', key, 'ATLEAST', token), value.encode())
+
+        write_and_read('released')
+        for boot in range(3):  # the later ones seal the release's logs
+            for node in cluster.ids:
+                cluster.stop(node)
+                cluster.start(NEW, node)
+                write_and_read(f'boot{boot}of{node}')
+            wait_for_cluster_version(cluster, NEW_VERSION)
+
+
 class RetryTest(unittest.TestCase):
     def test_a_request_id_gets_its_first_reply_across_an_upgrade(self):
         """Each stage adds writes, then retries all earlier ones at every node."""
