@@ -309,7 +309,7 @@ bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const Era
       reported == asked || (!waits_for_all && std::ranges::all_of(needed, has_reported) &&
                             IncludeMajority(reported, now.incoming));
   if (!std::ranges::all_of(handover.sources, has_reported)) handover.upto.reset();
-  // A source that gives up a forked branch holds less than it has reported.
+  // A source with an old disk holds less than it has reported.
   if (handover.upto &&
       !HeldTogether(era.core(), handover.sources, now.epoch)->Covers(*handover.upto))
     handover.upto.reset();

@@ -23,7 +23,7 @@ constexpr Exemption kExemptions[] = {
     {kLoss, "unheard-copy", "cluster", kOldClusterChecks,
      "The first peer that a restored node met had not heard it since the copy."},
     {kLoss, "most-disks-old", "cluster", kOldClusterChecks,
-     "Most voters of a group were recovering from old disks at once."},
+     "Most voters of a group, or its only one, had old disks at once."},
     {kLoss, "damaged-last-record", "cluster", kClusterChecks,
      "The last synced record of a log was damaged, which looks like a torn write."},
     {kLoss, "forgotten-era", "the writes of a restored node", "none",
