@@ -151,9 +151,14 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
   };
   // A node that was forced into a new cluster will never receive what it lacks.
   const auto is_alone = [&] { return raft->configuration().Members().size() == 1; };
+  // In a replay it has lost that instead, which must not pass unnoticed.
+  const auto limit_to_held = [&](VersionVector& needs) {
+    if (is_alone() && !raft->replays()) needs.Meet(slot->era.logs().have());
+  };
   if (slot != nullptr && waiting.kind == EntryKind::kCollect) {
-    const std::optional<Collect> collect = DecodeCollect(waiting.payload.bytes());
+    std::optional<Collect> collect = DecodeCollect(waiting.payload.bytes());
     if (collect && collect->era == slot->era.era()) {
+      limit_to_held(collect->needs);
       return wait_for(collect->needs, [&](Era& era, EraContext& in) {
         era.OnEntryWaits(in, waiting.index, *collect);
       });
@@ -171,7 +176,7 @@ void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waitin
     const bool is_waived = release && !release->covers && raft->replays() &&
                            !slot->era.logs().have().Covers(release->upto);
     if (release && release->era == slot->era.era() && !is_waived) {
-      if (is_alone()) release->upto.Meet(slot->era.logs().have());
+      limit_to_held(release->upto);
       return wait_for(release->upto, [&](Era& era, EraContext& in) {
         era.OnEntryWaits(in, waiting.index, *release);
       });

@@ -44,12 +44,10 @@ void ReportRestore(Shared& shared, NodeId node, GroupId group, const std::option
   if (!lost || shared.IsLeftOut(group)) return;
   const std::string loss = Cat("no copy is left of ", Show(*lost), " of group ", group.value(),
                                " since the restore of ", NodeName(node));
-  // Other namespaces wait for the entry. A sole member goes on without it.
-  if (shared.members.LoggedVoterSets(group) == std::vector<NodeSet>{{node}}) {
+  // A sole member may go on without the entry. Other namespaces wait for it.
+  if (shared.members.LoggedVoterSets(group) == std::vector<NodeSet>{{node}})
     shared.Grant(Exempt::kMostDisksOld, kEveryGroup, loss);
-  } else {
-    shared.Grant(Exempt::kLastCopy, group, loss);
-  }
+  shared.Grant(Exempt::kLastCopy, group, loss);
 }
 
 }  // namespace

@@ -494,6 +494,25 @@ TEST(Restart, ASoleMemberMergesALogBeforeItAppliesItsSeal) {
   EXPECT_EQ(DecodeReply(reply->bytes())->rows.at(0).value, "v");
 }
 
+TEST(Restart, ASoleMemberThatHasLostTheStateOfADeletedLogStops) {
+  Cluster nodes(1);
+  nodes.Run(Seconds(1));
+  nodes.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+            EncodeCatalogueCommand(CreateNamespace{"e", Mode::kEventual}));
+  nodes.Run(Seconds(1));
+  const FakeMap empty = nodes.CopyDisk(kA).map;
+  for (const char* const key : {"sealed", "current"}) {
+    nodes.Restart(kA);
+    nodes.Run(Seconds(1));
+    nodes.Ask(kA, RequestKind::kWrite, kEventual, EncodeCommand(Put{key, "v"}));
+    nodes.Run(Seconds(5));
+  }
+  nodes.RestoreDisk(kA, {nodes.log(kA), empty});
+  nodes.Boot(kA);
+  nodes.Run(Seconds(2));
+  EXPECT_EQ(nodes.host(kA)->replica().stop_reason(), StopReason::kDataLoss);
+}
+
 Options AtVersion(ClusterVersion version) {
   Options options = Cluster::TestOptions();
   options.max_cluster_version = version;
