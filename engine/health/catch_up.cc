@@ -89,16 +89,16 @@ void CatchUp::OnFrame(const FrameReceived& frame, MonoTime now) {
 void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
   if (const auto* const append = std::get_if<AppendRequest>(&message.message)) {
     Group& group = Touched(message.group);
-    group.commit = std::max(group.commit, append->commit);
+    group.NoteCommit(append->commit, append->term);
     if (append->term >= group.term) group.evidence = kEvidenceOfAppend;
   } else if (const auto* const chunk = std::get_if<SnapshotChunk>(&message.message)) {
     Group& group = Touched(message.group);
-    group.commit = std::max(group.commit, chunk->name.entry.index);
+    group.NoteCommit(chunk->name.entry.index, chunk->term);
   } else if (const auto* const heartbeat = std::get_if<Heartbeat>(&message.message)) {
     for (const HeartbeatItem& item : heartbeat->items) {
       Group& group = Touched(item.group);
       // A node with an old disk lacks entries that its leader believes it to hold.
-      group.commit = std::max(group.commit, item.commit.index);
+      group.NoteCommit(item.commit.index, item.term);
       // A leader commits an entry of its own term first. With an earlier one, or none, this log lacks some, or may.
       if (item.term >= group.term && item.commit.term == item.term &&
           group.evidence < kEnoughEvidence)
@@ -213,6 +213,11 @@ void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Gr
     }
     return has_ended;
   };
+  // A commit in a later term includes all earlier ones, unless old disks have made the cluster forget those.
+  if (group.commit > raft.commit() && raft.log().TermAt(raft.commit()) > group.commit_term) {
+    group.commit = raft.commit();
+    group.round.reset();
+  }
   if (group.round && group.round->configuration != raft.configuration_index()) group.round.reset();
   // A leader's round waits for its barrier. Later leaders may have shorter logs, which never reach that index.
   if (group.round && !raft.leads() && group.round->commit > std::max(raft.commit(), group.commit))

@@ -70,6 +70,7 @@ class CatchUp {
     Term term;
     MonoTime leaderless_since = kNever;
     Index commit;                // the highest that any leader has reported
+    Term commit_term;            // in which it was reported
     int evidence = 0;            // that `commit` is current
     MonoTime trusted_from = {};  // messages that arrive earlier may be old
     std::map<NodeId, PeerVector> vectors;
@@ -79,6 +80,12 @@ class CatchUp {
     MonoTime unled_since = kNever;
     bool has_started = false;
     NodeSet ahead;  // hold writes that cannot be fetched yet, because of their timestamps
+
+    void NoteCommit(Index index, Term in) {
+      if (index <= commit) return;
+      commit = index;
+      commit_term = in;
+    }
   };
   struct Contact {
     MonoTime linked_at;

@@ -42,5 +42,26 @@ TEST(CatchUpEvidence, HeartbeatsWithACommitOfAnEarlierTermDoNot) {
   EXPECT_EQ(AfterHeartbeatsOf(Term(5)), Freshness::kUnconfirmed);
 }
 
+// Old disks have made the cluster forget what the leader of term 2 reported.
+TEST(CatchUpEvidence, ACommitInALaterTermReplacesAHigherOneOfALostBranch) {
+  ReplicaFixture follower;
+  CatchUp catch_up;
+  const MonoTime now = follower.now().mono;
+  const auto receive = [&](std::uint32_t peer, const AppendRequest& append) {
+    const Input input = FrameReceived{NodeId(peer), follower.session(), {{kGroup, append}}};
+    catch_up.OnInput(LinkUp{NodeId(peer), BootNumber(1), follower.session()}, now - Seconds(1));
+    catch_up.OnInput(input, now);
+    follower.Step(input);
+    catch_up.Update(follower.replica(), now);
+  };
+  receive(3, follower.Append(Term(2), At(60, 2), {}, Index(60)));
+  receive(2, follower.Append(Term(3), At(0, 0), {Term(3)}, Index(1)));
+  follower.Persist();
+  follower.Step(Applied{
+      .group = kGroup, .generation = Generation(1), .upto = At(1, 3), .results = {}, .mode = {}});
+  receive(2, follower.Append(Term(3), At(1, 3), {}, Index(1)));
+  EXPECT_EQ(catch_up.FreshnessOf(kGroup), Freshness::kCaughtUp);
+}
+
 }  // namespace
 }  // namespace quorate::catch_up_step_test
