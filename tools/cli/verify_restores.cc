@@ -182,11 +182,22 @@ class DiskRestore {
     driver_.Start(kRestoredNode);
   }
 
+  bool HasLaggingPeerANewWrite() const {
+    const SequenceWriter& writer = WriterOf(eventual_);
+    const ShownRows rows = driver_.RowsAt(kLaggingPeer, eventual_);
+    for (std::size_t i = first_restored_; i < writer.current(); ++i) {
+      if (rows.contains(writer.KeyOf(i))) return true;
+    }
+    return false;
+  }
+
   void Rejoin() const {
     AwaitWriter(WriterOf(eventual_));
     AwaitWriter(WriterOf(switched_));
     Need(cluster_.CutOff(driver_.NodeAt(kInformedPeer).number));
-    AwaitWriter(quorum_writer());
+    // Quorum writes wait meanwhile, because the restored node is recovering.
+    driver_.Await("the lagging peer", [this] { return HasLaggingPeerANewWrite(); });
+    AwaitWriter(WriterOf(eventual_));
     Need(cluster_.CutOff(0));
     driver_.AwaitAllNodes();
     AwaitAllWriters();
