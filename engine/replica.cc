@@ -246,11 +246,13 @@ void Replica::OnLinkUp(ReplicaContext& context, const LinkUp& up) {
     return out_.Drop(DropReason::kStaleLink);
   links_.OnLinkUp(context.step, up.peer, up.boot);
   balancer_.OnLinkUp(context.step, up.peer, up.boot);
+  const bool is_new_boot = up.boot != peers_.BootOf(up.peer);
   peers_.Up(link);
   heartbeats_.OnLinkChanged(context, up.peer);
   time_.SendNotices(context, up.peer);
   modes_.eras().OnLinkUp(context, up.peer);
   for (auto& [id, raft] : groups_.all()) {
+    if (is_new_boot) raft.OnPeerBoot(up.peer);
     if (raft.leads()) {
       raft.OnLinkUp(context.step, up.peer);
       groups_.Touch(id);

@@ -16,19 +16,23 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
   return std::max(group.applied, group.start.entry);
 }
 
-// After a restore that nobody has noticed, a node could lead a term that has had a leader, and the members would take two
-// different entries for the same. Only the other voters could tell it, so it may be so if there is none or one is unreachable.
-// Former members keep their entries too, and may return.
+// After a restore that nobody has noticed, a node could lead a term that has had a leader, or vote in it again, and the members
+// would take two different entries for the same. Only the other voters could tell, so it may be so if there is none or one is
+// unreachable. Former members keep their entries too, and may return.
+bool HasUnreachableVoter(const StepContext& context, const Raft& raft) {
+  const Configuration& members = raft.configuration();
+  return context.version >= kClusterVersion7 &&
+         std::ranges::any_of(members.Members(), [&](NodeId node) {
+           return node != raft.self() && members.IsVoter(node) &&
+                  context.peers.SessionOf(node) == LinkSession();
+         });
+}
+
 bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term term_at_boot) {
   const Configuration& members = raft.configuration();
   if (!members.HasVoterBesides(raft.self()))
     return members.Members().size() > 1 || raft.configuration_index() != Index();
-  if (context.version < kClusterVersion7 || raft.log().TermAt(raft.commit()) > term_at_boot)
-    return false;
-  return std::ranges::any_of(members.Members(), [&](NodeId node) {
-    return node != raft.self() && members.IsVoter(node) &&
-           context.peers.SessionOf(node) == LinkSession();
-  });
+  return raft.log().TermAt(raft.commit()) <= term_at_boot && HasUnreachableVoter(context, raft);
 }
 
 // Such a voter may have given its vote in the next term before.
@@ -355,7 +359,7 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
   const bool skips =
-      HasRecoveringVoter(*this) ||
+      HasRecoveringVoter(*this) || (has_rebooted_voter_ && HasUnreachableVoter(context, *this)) ||
       (last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_));
   const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
@@ -425,6 +429,7 @@ void Raft::SetLeader(StepContext& context, NodeId leader) {
   if (leader_ == leader) return;
   if (leader != NodeId()) asks_since_ = kNever;
   if (leader != NodeId()) last_leader_ = leader;
+  if (leader != NodeId()) has_rebooted_voter_ = false;
   if (leader != NodeId() && leader != self_) tried_successors_.clear();
   leader_ = leader;
   quorum_lacks_space_ = false;

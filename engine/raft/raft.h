@@ -179,6 +179,10 @@ class Raft {
   void OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& item);
   void OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatReplyItem& item);
   void OnLinkUp(StepContext& context, NodeId peer);
+  // The first link with a boot of that peer.
+  void OnPeerBoot(NodeId peer) {
+    if (leader_ == NodeId() && configuration().IsVoter(peer)) has_rebooted_voter_ = true;
+  }
   // Requires: it follows a leader.
   void OnLeaderLinkDown(const StepContext& context);
   void OnTimer(StepContext& context);
@@ -512,6 +516,7 @@ class Raft {
   bool is_restored_ = false;
   Revision restored_revision_;
   Term term_at_boot_;
+  bool has_rebooted_voter_ = false;  // since this node last had a leader
   std::optional<MonoTime> writes_doubted_at_;
   bool has_lost_branch_ = false;        // the state has applied entries that the leader's log lacks
   std::size_t deferred_campaigns_ = 0;  // since a leader was last heard

@@ -303,6 +303,28 @@ TEST(Restore, TheOnlyHolderOfTheForgottenWritesLagsBehindTheCompactedRaftLog) {
   cluster.ExpectHealed();
 }
 
+TEST(Restore, TheVoteOfARestoredNodeDoesNotGiveATermASecondLeader) {
+  RestoredCluster cluster;
+  Cluster& nodes = cluster.nodes;
+  nodes.Feed(nodes.LeaderOf(kDefaultNamespace), TransferLeadership{kDefaultNamespace, kB});
+  nodes.Run(Seconds(1));
+  const Cluster::Disk copy = nodes.CopyDisk(kC);
+  nodes.Isolate(kB);
+  nodes.Run(Seconds(3));
+  const Term forgotten = nodes.raft(kA, kDefaultNamespace).term();
+  ASSERT_EQ(forgotten, Next(nodes.raft(kB, kDefaultNamespace).term()));
+  nodes.AllowSplitLogs();
+  nodes.Crash(kA);
+  nodes.RestoreDisk(kC, copy);
+  nodes.Heal();
+  nodes.Boot(kC);
+  while (!nodes.raft(kB, kDefaultNamespace).leads()) {
+    nodes.TimeOut(kB);
+    nodes.Settle();
+  }
+  EXPECT_GT(nodes.raft(kB, kDefaultNamespace).term(), forgotten);
+}
+
 // Nodes B and C apply `request`. Then node C forgets it, and nodes A and C continue the Raft log without node B.
 void LoseSwitch(RestoredCluster& cluster, GroupId group, const SwitchMode& request) {
   Cluster& nodes = cluster.nodes;

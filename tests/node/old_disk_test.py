@@ -16,7 +16,7 @@ import unittest
 import urllib.request
 
 import common
-from admin_api import alarms, move_leader
+from admin_api import alarms, metrics, move_leader
 from common import wait_until
 from local_cluster import Cluster
 
@@ -309,17 +309,18 @@ class EventualTest(ClusterCase):
         lasting = {'old_disk', 'writes_may_be_missing'}
         for node in self.cluster.ids:
             wait_until(lambda: alarms(self.cluster, node) <= lasting, f'the other alarms of node {node} have cleared')
-            raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
+            # The Raft log of the strong namespace may have split too, and a snapshot then replaces a state.
+            raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised') if event['namespace'] != 'default'}
             self.assertEqual(raised & {'origin_forked', 'replica_diverged'}, set(), f'node {node}')
 
     def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_compact(self) -> None:
-        self.compact_without_node_2(forgotten_leaders=())
+        self.compact_without_node_2(forgotten_term=0)
         self.partition()
         self.expect_convergence()
 
     def test_that_peer_also_has_the_latest_term(self) -> None:
         """It then wins the election after the partition, and contradicts what the others have committed."""
-        self.compact_without_node_2(forgotten_leaders=(3, 2, 3, 2))
+        self.compact_without_node_2(forgotten_term=50_000)  # more than three elections can skip
         self.partition(3)
         wait_until(lambda: any(event['alarm'] == 'writes_may_be_missing' and event['namespace'] == 'carts'
                                for event in self.cluster.events(1, 'alarm.raised')), 'node 2 has contradicted node 1')
@@ -330,12 +331,15 @@ class EventualTest(ClusterCase):
         for node in (1, 2):
             self.run_on(node, 'CLUSTER.CUT', *nodes)
 
-    def compact_without_node_2(self, forgotten_leaders: tuple[int, ...]) -> None:
+    def compact_without_node_2(self, forgotten_term: int) -> None:
         move_leader(self.cluster, 'carts', 2)
         self.run_on(1, 'CLUSTER.CUT', 2, 3)
         self.snapshot(3)
-        for node in forgotten_leaders:
-            move_leader(self.cluster, 'carts', node)
+        while metrics(self.cluster, 3)['namespace_term{namespace="carts"}'] < forgotten_term:
+            self.cluster.kill(2)
+            self.cluster.start(NODE, 2)
+            self.run_on(2, 'CLUSTER.CUT', 1)
+            move_leader(self.cluster, 'carts', 2)
         self.write(3, 'forgotten', 20, 'quorum')
         self.run_on(2, 'CLUSTER.CUT', 1, 3)
         self.cluster.kill(3)

@@ -131,6 +131,7 @@ void Checkers::OnInput(const ObservedStep& step) {
     snapshots.OnFlushed(node, *flushed);
   } else if (const auto* up = step.InputAs<LinkUp>()) {
     links.OnLinkUp(node, *up);
+    node.MeetPeer(up->peer, up->boot);
   } else if (const auto* opened = step.InputAs<SnapshotOpened>()) {
     retention.OnOpened(node.ReplicaOf(opened->group), *opened);
   } else if (const auto* switched = step.InputAs<GenerationSwitched>()) {

@@ -84,7 +84,15 @@ GhostReplica& GhostNode::ReplicaIn(std::uint32_t slot) {
   return *replicas[slot];
 }
 
+void GhostNode::MeetPeer(NodeId peer, BootNumber number) {
+  if (std::exchange(peer_boots[peer], number) == number) return;
+  for (const std::unique_ptr<GhostReplica>& replica : replicas) {
+    if (replica != nullptr && replica->has_view) replica->term_at_boot = replica->last_view.term;
+  }
+}
+
 void GhostNode::Boot(const Identity& recovered, BootNumber number) {
+  peer_boots.clear();
   identity = recovered;
   boot = number;
   ever_booted = true;
