@@ -8,13 +8,6 @@
 namespace quorate::sim {
 namespace {
 
-const Eras::Write* WriteWithVersion(const std::vector<Eras::Write>& writes,
-                                    const Version& version) {
-  const auto found = std::find_if(writes.rbegin(), writes.rend(),
-                                  [&](const Eras::Write& one) { return one.version == version; });
-  return found == writes.rend() ? nullptr : &*found;
-}
-
 // A write is made after its parent, so one pass finds all ancestors.
 bool DescendsFrom(const std::vector<Eras::Write>& writes, Version version,
                   const Version& ancestor) {
@@ -64,11 +57,16 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
       is_real && all->contains(key) && lost.era == record.version.era && lost < record.version;
   if (is_real) {
     const std::vector<Eras::Write>& writes = all->at(key);
-    const Eras::Write* const loser = WriteWithVersion(writes, lost);
-    const Eras::Write* const winner = WriteWithVersion(writes, record.version);
-    is_real = loser != nullptr && winner != nullptr &&
-              !DescendsFrom(writes, record.version, lost) &&
-              record.expiry_ms % 4 == (loser->value ? 0U : 1U) + (winner->value ? 0U : 2U);
+    // Two boots of a node can give one version to different writes.
+    const auto has_write = [&](const Version& version, bool is_delete, const auto& fits) {
+      return std::ranges::any_of(writes, [&](const Eras::Write& one) {
+        return one.version == version && !one.value == is_delete && fits(one);
+      });
+    };
+    is_real = has_write(lost, (record.expiry_ms & 1U) != 0, [](const auto&) { return true; }) &&
+              has_write(record.version, (record.expiry_ms & 2U) != 0, [&](const auto& winner) {
+                return !DescendsFrom(writes, winner.replaced, lost);
+              });
   }
   verdicts_.Expect(Check::kConflictIsReal, is_real, [&] {
     return absl::StrCat("n", node.value(), " g", group.value(), ": wrongly records that ",
