@@ -21,10 +21,15 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
 // unreachable. Former members keep their entries too, and may return.
 bool HasUnreachableVoter(const StepContext& context, const Raft& raft) {
   const Configuration& members = raft.configuration();
+  // A link can stay up although nothing arrives. A reachable voter replies to each pre-vote at once.
+  const bool has_asked = raft.asks_since() <= context.now.mono - context.options.heartbeat;
+  const MonoTime since =
+      std::max(raft.asks_since(), context.now.mono - context.options.election_timeout_max);
   return context.version >= kClusterVersion7 &&
          std::ranges::any_of(members.Members(), [&](NodeId node) {
            return node != raft.self() && members.IsVoter(node) &&
-                  context.peers.SessionOf(node) == LinkSession();
+                  (context.peers.SessionOf(node) == LinkSession() ||
+                   (has_asked && !context.peers.HeardSince(node, since)));
          });
 }
 

@@ -30,14 +30,16 @@ void CheckSkippedTerms(const GroupStep& step) {
       raft.term() <= Next(step.before.term) || !members.HasVoterBesides(raft.self()))
     return;
   const auto is_unreachable = [&](NodeId node) {
-    return node != raft.self() && members.IsVoter(node) && !step.replica.IsLinkedWith(node);
+    return node != raft.self() && members.IsVoter(node) &&
+           !(step.replica.IsLinkedWith(node) &&
+             step.replica.peers().HeardSince(node, step.now.mono - step.options().heartbeat));
   };
   bool has_recovering_voter = step.before.has_recovering_voter;
   step.Received<VoteReply>(
       [&](const VoteReply& reply) { has_recovering_voter |= reply.is_recovering; });
   kLeadershipRule(step,
                   has_recovering_voter || std::ranges::any_of(members.Members(), is_unreachable),
-                  "skips terms, although it is linked with all voters");
+                  "skips terms, although it has just heard from all voters");
 }
 
 void CheckQuiesced(const GroupStep& step) {
