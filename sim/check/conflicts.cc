@@ -8,13 +8,19 @@
 namespace quorate::sim {
 namespace {
 
-// A write is made after its parent, so one pass finds all ancestors.
-bool DescendsFrom(const std::vector<Eras::Write>& writes, Version version,
+// A write is made after its parent, so one pass finds all ancestors. Two boots of a node can give one version to different
+// writes, and a parent is known only by its version: then every possible line must lead to `ancestor`.
+bool DescendsFrom(const std::vector<Eras::Write>& writes, const Version& version,
                   const Version& ancestor) {
-  for (auto write = writes.rbegin(); write != writes.rend() && version > ancestor; ++write) {
-    if (write->version == version) version = write->replaced;
+  std::map<Version, bool> is_found{{version, false}};
+  for (auto write = writes.rbegin(); write != writes.rend(); ++write) {
+    const auto line = is_found.find(write->version);
+    if (line == is_found.end() || write->version <= ancestor) continue;
+    line->second = true;
+    is_found.try_emplace(write->replaced, false);
   }
-  return version == ancestor;
+  return std::ranges::all_of(is_found,
+                             [&](const auto& one) { return one.second || one.first == ancestor; });
 }
 
 std::string WriteName(const Version& version) {
@@ -57,16 +63,14 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
       is_real && all->contains(key) && lost.era == record.version.era && lost < record.version;
   if (is_real) {
     const std::vector<Eras::Write>& writes = all->at(key);
-    // Two boots of a node can give one version to different writes.
-    const auto has_write = [&](const Version& version, bool is_delete, const auto& fits) {
+    const auto has_write = [&](const Version& version, bool is_delete) {
       return std::ranges::any_of(writes, [&](const Eras::Write& one) {
-        return one.version == version && !one.value == is_delete && fits(one);
+        return one.version == version && !one.value == is_delete;
       });
     };
-    is_real = has_write(lost, (record.expiry_ms & 1U) != 0, [](const auto&) { return true; }) &&
-              has_write(record.version, (record.expiry_ms & 2U) != 0, [&](const auto& winner) {
-                return !DescendsFrom(writes, winner.replaced, lost);
-              });
+    is_real = has_write(lost, (record.expiry_ms & 1U) != 0) &&
+              has_write(record.version, (record.expiry_ms & 2U) != 0) &&
+              !DescendsFrom(writes, record.version, lost);
   }
   verdicts_.Expect(Check::kConflictIsReal, is_real, [&] {
     return absl::StrCat("n", node.value(), " g", group.value(), ": wrongly records that ",
