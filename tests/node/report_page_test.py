@@ -119,7 +119,8 @@ class ReportPageTest(unittest.TestCase):
                                       for i, operation in enumerate(operations)]}}))
         self.simulate('report lease.json --html page.html')
         self.open_page('lanes')
-        self.assertEqual(self.browser.evaluate('laneRows.length'), 0)
+        titles = self.browser.evaluate('laneRows.flatMap((row) => row.lanes).map((lane) => lane.title)')
+        self.assertEqual(titles, ['c10000 at n1'])  # the final probe of the default namespace
         self.enter('group', 'carts')
         tips = '\n'.join(self.browser.evaluate('draw(), shapes.map((shape) => shape.text)'))
         for tip in ('lease 7 is granted for 900 ms', 'lease 7: ends', r'c0 at n1: takes changes .* delete "k"',
