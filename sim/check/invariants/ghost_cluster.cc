@@ -56,6 +56,7 @@ bool GhostReplica::CountsAsHolder(Index index, std::optional<std::uint64_t> pref
 }
 
 void GhostReplica::Drop(PersistSeq seq) {
+  if (!dropped) was_recovering_at_drop = IsRecovering();
   ghost.dropped = dropped = true;
   has_view = false;
   node.disk.DropGroup(seq, slot);

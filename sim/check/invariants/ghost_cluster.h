@@ -69,6 +69,7 @@ struct GhostReplica : Reporter {
   bool has_view = false;
   Term term_at_boot{};                    // or when it met a new boot of a peer
   bool dropped = false;                   // this boot has dropped the namespace
+  bool was_recovering_at_drop = false;    // the drop has deleted the log that would show it
   std::vector<ForgottenLog> forgotten{};  // one for each restore
 };
 

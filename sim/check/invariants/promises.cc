@@ -44,7 +44,7 @@ void PromiseCheck::OnTermLeft(const GhostReplica& replica, Term term) {
 
 void PromiseCheck::OnVoteLeft(const GhostReplica& replica, Term term, NodeId candidate) {
   Promises& promised = promises_[replica];
-  if (!replica.IsRecovering()) {
+  if (!(replica.dropped ? replica.was_recovering_at_drop : replica.IsRecovering())) {
     promised.votes_while_recovering.erase({term, candidate});
   } else if (!HasVoted(replica, term, candidate)) {
     promised.votes_while_recovering.emplace(term, candidate);
