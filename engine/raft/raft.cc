@@ -46,12 +46,13 @@ bool HasRecoveringVoter(const Raft& raft) {
   return raft.is_recovering() || (pre_vote != nullptr && !pre_vote->recovering.empty());
 }
 
-// Skips a random number of terms. The key is the time, because a restore also repeats boot numbers.
+// Skips a random number of terms. The key is the time, because a restore also repeats boot numbers. It is the monotonic time,
+// so that a simulated run does not depend on its date.
 Term UnusedTerm(const StepContext& context, const Raft& raft) {
   constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
   const std::uint64_t bits =
       Prf(context.options.seed, NameKey("election.term"), raft.group().value(),
-          static_cast<std::uint64_t>(context.now.wall.ns));
+          static_cast<std::uint64_t>(context.now.mono.ns));
   return Term(Next(raft.term()).value() + Below(bits, kMaxSkippedTerms));
 }
 
