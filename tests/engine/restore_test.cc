@@ -340,7 +340,12 @@ void LoseSwitch(RestoredCluster& cluster, GroupId group, const SwitchMode& reque
   nodes.Heal();
   nodes.Isolate(kB);
   nodes.Boot(kC);
-  nodes.Run(Seconds(2));
+  // Node B does not seem silent, so the others skip no terms.
+  for (int i = 0; i < 200; ++i) {
+    for (const NodeId node : {kA, kC})
+      nodes.Feed(node, FrameReceived{kB, cluster.ReplicaOf(node).peers().SessionOf(kB), {}});
+    nodes.Run(Milliseconds(10));
+  }
   ASSERT_NE(nodes.raft(kB, group).mode(), nodes.raft(kA, group).mode());
 }
 
