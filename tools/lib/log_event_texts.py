@@ -261,5 +261,5 @@ The values of `why` in `peer.frame_rejected`:
 | `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy and replace the member. |
 | `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
 | `own-past` | The peer has seen a later boot or write of this node, so this node runs on an old copy, or the peer belongs to another \
-cluster. See [cluster identity](../operate/members.md#cluster-identity). | If the node stops, see [a forked log](../operate/forked-log.md). |
+cluster. See [cluster identity](../operate/members.md#cluster-identity). | After a stop, see [a forked log](../operate/forked-log.md). |
 '''
