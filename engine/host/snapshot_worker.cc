@@ -13,7 +13,7 @@ SnapshotOpened SnapshotWorker::Open(const OpenSnapshot& open, const StateMachine
   if (!reader.ok()) return opened;
   opened.entry = machine->applied();
   opened.generation = machine->space().generation;
-  opened.ok = opened.entry.index > Index();  // an empty state is no snapshot
+  opened.ok = true;
   opened.mode = machine->mode();
   opened.merged = machine->merged();
   View view{.space = machine->space(), .reader = *std::move(reader), .starts = {std::string()}};

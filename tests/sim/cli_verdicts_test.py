@@ -50,6 +50,11 @@ class VerdictsTest(unittest.TestCase):
                 (self.directory / 's.json').write_bytes((losses / f'{name}.json').read_bytes())
                 self.assertRegex(self.simulate('replay s.json'), 'verdict +excused')
 
+    def test_a_restored_leader_with_an_empty_state_serves_again(self):
+        scenario = pathlib.Path(__file__).resolve().parent / 'known_losses/restored_leader_with_an_empty_state.json'
+        (self.directory / 's.json').write_bytes(scenario.read_bytes())
+        self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
+
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
         for cause, keys in {
