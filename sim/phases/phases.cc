@@ -735,6 +735,12 @@ void Phases::Look() {
   if (shared_.is_record_void() && phase_ != Phase::kChaos && phase_ != Phase::kRevive)
     return Finish();
   if (may_lose_quorum_ && phase_ != Phase::kDone) {
+    const bool has_grown = !HoldQuorums(core_, &Members::LoggedVoterSets) && AdmitRepairedNodes();
+    if (has_grown && phase_ != Phase::kFinal) {
+      clients_.Hold(core_);
+      phase_ = Phase::kChaos;  // so that the repair is checked again
+      return EnterElect();
+    }
     if (!HoldLoggedQuorums(core_)) return GiveUp(core_);
     if (GiveUpRecovery(core_)) return;
   }

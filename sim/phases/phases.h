@@ -108,6 +108,7 @@ class Phases {
   void ChooseCore();
   // Whether the nodes are a quorum of every configuration that some log has held, and that may be in force.
   bool HoldLoggedQuorums(const std::vector<NodeId>& nodes) const;
+  bool AdmitRepairedNodes();
   // A quorum of some group is damaged for good: says so, and has it verified.
   void GiveUp(const std::vector<NodeId>& able);
   void StartAnew(Machine& machine);

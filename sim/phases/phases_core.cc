@@ -126,6 +126,21 @@ std::vector<NodeId> Phases::ScriptedCore(const std::vector<NodeId>& able) {
   return can && HoldQuorums(core) ? core : able;
 }
 
+// A damaged node outside the core can repair itself before a change of members makes its vote necessary.
+bool Phases::AdmitRepairedNodes() {
+  const std::size_t before = core_.size();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (InCore(machine->id()) || !machine->whole()) continue;
+    StartAnew(*machine);
+    HealNode(*machine);
+    if (!machine->damaged()) core_.push_back(machine->id());
+  }
+  if (core_.size() == before) return false;
+  std::ranges::sort(core_);
+  HealLinks();
+  return true;
+}
+
 void Phases::GiveUp(const std::vector<NodeId>& able) {
   Excuse excuse;
   ExcuseFacts facts{
