@@ -104,8 +104,10 @@ void Raft::RequestChunk(StepContext& context, Leader& leader, Progress& peer) {
   if (group_ == kSystemGroup && applied_.index < leader.barrier &&
       !configuration().IsVoter(peer.node))
     return;
-  // An empty state helps only a peer on a lost branch. While a voter recovers, nothing may commit without that peer.
-  if (group_ != kSystemGroup && applied_.index == Index() && leader.recovering.empty()) return;
+  // An empty state helps only a peer that asks for one: it may be on a lost branch, and necessary for the first commit.
+  if (group_ != kSystemGroup && applied_.index == Index() &&
+      (!peer.needs_state || context.version < kClusterVersion7))
+    return;
   // A peer may refuse every snapshot. It asks again at each heartbeat.
   if (!leader.view && peer.needs_state && peer.chunk_at <= context.now.mono &&
       context.now.mono - peer.chunk_at < context.options.resend)

@@ -11,6 +11,7 @@ import tempfile
 import unittest
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
+KNOWN_LOSSES = pathlib.Path(__file__).resolve().parent / 'known_losses'
 MS = 1_000_000
 ZONES = [{'name': 'near', 'nodes': [1, 2], 'clients': 0, 'latency': {'far': '20ms'}}, {'name': 'far', 'nodes': [3]}]
 WRITES = {'clients': 4, 'rate': '40/s', 'ops': {'put': 1}}
@@ -43,17 +44,25 @@ class VerdictsTest(unittest.TestCase):
         self.assertRegex(self.simulate('replay s.json --seed 932195286'), 'verdict +excused')
 
     def test_a_loss_that_needs_two_faults_is_attributed_to_them(self):
-        losses = pathlib.Path(__file__).resolve().parent / 'known_losses'
         for name in ('last_copy_behind_an_older_hole', 'only_state_past_the_cut_is_unreadable',
                      'sole_member_with_old_origin_logs'):
             with self.subTest(name):
-                (self.directory / 's.json').write_bytes((losses / f'{name}.json').read_bytes())
+                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
                 self.assertRegex(self.simulate('replay s.json'), 'verdict +excused')
 
-    def test_a_restored_leader_with_an_empty_state_serves_again(self):
-        scenario = pathlib.Path(__file__).resolve().parent / 'known_losses/restored_leader_with_an_empty_state.json'
-        (self.directory / 's.json').write_bytes(scenario.read_bytes())
-        self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
+    def test_a_follower_on_a_lost_branch_takes_a_lower_snapshot(self):
+        for name in ('restored_leader_with_an_empty_state', 'lost_branch_takes_a_lower_eventual_snapshot'):
+            with self.subTest(name):
+                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
+                self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
+
+    def test_a_leader_with_an_empty_state_commits_while_the_restored_node_is_down(self):
+        scenario = json.loads((KNOWN_LOSSES / 'restored_leader_with_an_empty_state.json').read_text())
+        scenario['time']['horizon'] = '20s'
+        scenario['schedule'] += [{'at': '1199ms', 'do': 'crash', 'node': 1, 'for': '18s'},
+                                 {'at': '1300ms', 'do': 'crash', 'node': 2, 'keep': {'map': 0}, 'for': '5ms'}]
+        (self.directory / 's.json').write_text(json.dumps(scenario))
+        self.assertRegex(self.simulate('replay s.json --trace'), r'(?m)^\d+ [1-9]\.\d+ n2 +g0 leader .* commit 3 ')
 
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
