@@ -47,8 +47,8 @@ constexpr Exemption kExemptions[] = {
     {kFault, "last-copy", "namespace", "progress",
      "A fault has destroyed the last copy of an entry or a row."},
     {kFault, "unnoticed-loss", "cluster", kClusterChecks,
-     "A lying sync, or an image that is damaged or older than cluster version 7, lost synced "
-     "data."},
+     "A lying sync, or an image that is beyond repair or older than cluster version 7, lost "
+     "synced data."},
     {kFault, "wrong-row-everywhere", "cluster", kClusterChecks,
      "An era ends after snapshots or a change of TTL have given every member a row that a fault "
      "changed without a "

@@ -36,12 +36,6 @@ std::vector<std::string> StateBlockOf(const MemKv& map, std::uint64_t salt) {
   return keys;
 }
 
-bool CorruptAll(MemKv& store, const std::vector<std::string>& keys, std::uint64_t salt) {
-  bool any = false;
-  for (const std::string& key : keys) any = store.CorruptRow(key, salt) || any;
-  return any;
-}
-
 bool HasOutlines(const KvImage& log) {
   return log.contains(GroupKey(LogTag::kOutline, kSystemGroup));
 }
@@ -59,15 +53,38 @@ std::vector<std::string> DiskDamage::KeysAt(StorePart store, std::uint64_t salt)
 bool DiskDamage::Strike(StorePart store, std::uint64_t salt) {
   const bool has_hit = store == StorePart::kLog
                            ? StrikeLog(salt)
-                           : CorruptAll(disk_.map, StateBlockOf(disk_.map, salt), salt);
+                           : StrikeRows(disk_.map, StateBlockOf(disk_.map, salt), salt);
   has_struck_ = has_struck_ || has_hit;
   return has_hit;
+}
+
+bool DiskDamage::StrikeRows(MemKv& store, const std::vector<std::string>& keys,
+                            std::uint64_t salt) {
+  bool any = false;
+  for (const std::string& key : keys) {
+    std::string original = store.rows().at(key);
+    if (!store.CorruptRow(key, salt)) continue;
+    originals_[{key, store.rows().at(key)}] = std::move(original);
+    any = true;
+  }
+  return any;
+}
+
+std::vector<std::string> DiskDamage::UndoIn(KvImage& copy) const {
+  std::vector<std::string> keys;
+  for (const auto& [bad, original] : originals_) {
+    const auto row = copy.find(bad.first);
+    if (row == copy.end() || row->second != bad.second) continue;
+    row->second = original;
+    keys.push_back(bad.first);
+  }
+  return keys;
 }
 
 bool DiskDamage::StrikeLog(std::uint64_t salt) {
   if (!HasOutlines(disk_.log.DurableImage())) return false;
   if (SegmentBackend* const segments = disk_.segments()) return segments->Damage(salt);
-  return CorruptAll(disk_.log, KeysAt(StorePart::kLog, salt), salt);
+  return StrikeRows(disk_.log, KeysAt(StorePart::kLog, salt), salt);
 }
 
 DiskDamage::Findings DiskDamage::ScrubStep() {

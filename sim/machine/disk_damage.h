@@ -6,8 +6,10 @@
 // Determinism: `salt` decides what is hit.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "sim/machine/sim_disk.h"
@@ -28,6 +30,10 @@ class DiskDamage {
   // false: there is nothing to damage, or the log is older than format 4.
   bool Strike(StorePart store, std::uint64_t salt);
   bool has_struck() const { return has_struck_; }
+  // Gives the damaged rows in a copy of a store their former bytes, and returns their keys.
+  std::vector<std::string> UndoIn(KvImage& copy) const;
+  // Makes these rows unreadable. false: none was readable.
+  bool StrikeRows(MemKv& store, const std::vector<std::string>& keys, std::uint64_t salt);
 
   void StartScrub() { is_scrubbing_ = true; }
   bool is_scrubbing() const { return is_scrubbing_; }
@@ -43,6 +49,7 @@ class DiskDamage {
   bool StrikeLog(std::uint64_t salt);
 
   SimDisk& disk_;
+  std::map<std::pair<std::string, std::string>, std::string> originals_;  // by key and bad value
   bool has_struck_ = false;
   bool is_scrubbing_ = false;
   bool pass_has_found_damage_ = false;

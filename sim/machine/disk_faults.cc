@@ -99,13 +99,22 @@ void DiskFaults::LoseStores(Loss loss) {
 }
 
 void DiskFaults::TakeImage(const Replica* replica) {
-  image_ = {{disk_.log.DurableImage(), disk_.map.DurableImage()},
-            lives_.content(),
-            IsIntact() && !NeedsRepair(replica) && !disk_.has_lied() &&
-                !shared_.invariants.has_any_diverged() &&
-                std::ranges::none_of(shared_.members.groups(), [this](GroupId group) {
-                  return shared_.invariants.eras().IsSpoiled(id_, group);
-                })};
+  const auto is_spoiled = [this](GroupId group) {
+    return shared_.invariants.eras().IsSpoiled(id_, group);
+  };
+  StoreImages stores{disk_.log.DurableImage(), disk_.map.DurableImage()};
+  std::vector<std::string> bad_log_keys = damage_.UndoIn(stores.log);
+  std::vector<std::string> bad_map_keys = damage_.UndoIn(stores.map);
+  const bool needs_repair = !bad_log_keys.empty() || !bad_map_keys.empty() ||
+                            disk_.HoldsCorruption() || NeedsRepair(replica);
+  image_ = {.stores = std::move(stores),
+            .lives = lives_.content(),
+            .is_intact = HasLostOnly(Loss::kNothing) && (IsIntact() || !Is(Hurt::kDamaged)) &&
+                         !disk_.has_lied() && !shared_.invariants.has_any_diverged() &&
+                         std::ranges::none_of(shared_.members.groups(), is_spoiled),
+            .needs_repair = needs_repair,
+            .bad_log_keys = std::move(bad_log_keys),
+            .bad_map_keys = std::move(bad_map_keys)};
   shared_.Watch([&](Invariants& watch) { watch.OnDiskCopied(id_); });
 }
 
@@ -120,10 +129,16 @@ void DiskFaults::RestoreWholeDisk() {
   TraceNode(shared_, id_, "is restored from an old disk image");
   shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kImage));
   if (disk_.log.rows() == image_->stores.log) return;
+  if (image_->is_intact && image_->needs_repair) {
+    Mark(shared_, "old_disk.copy_needs_repair");
+    shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  }
   const auto restore = [this] {
     JudgeRestore(shared_, identity_, *image_, {disk_.log.rows(), disk_.map.rows()});
     disk_.ReplaceLog(image_->stores.log);
     disk_.map.Replace(image_->stores.map);
+    damage_.StrikeRows(disk_.log, image_->bad_log_keys, 0);
+    damage_.StrikeRows(disk_.map, image_->bad_map_keys, 0);
   };
   // It can take the last intact copy of an entry.
   shared_.has_repairable_damage ? shared_.data_loss.Judge(id_, "process.old_image", restore)
@@ -135,7 +150,7 @@ void DiskFaults::RestoreWholeDisk() {
 }
 
 void DiskFaults::RestoreOnlyOrigins() {
-  if (!MayRestore() || !image_->is_intact) return;
+  if (!MayRestore() || !image_->is_intact || image_->needs_repair) return;
   const auto restore = [this] {
     StoreImages disk{disk_.log.rows(), disk_.map.rows()};
     if (!RestoreOrigins(shared_, identity_, image_->stores, disk)) return;

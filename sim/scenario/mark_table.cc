@@ -318,6 +318,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "afterwards"},
       {"old_disk.cluster_served_again",
        "a cluster served again after old disks could have lost its writes"},
+      {"old_disk.copy_needs_repair", "a restored disk had damage"},
       {"old_disk.noticed", "a restored node recorded that its disk was old"},
       {"old_disk.noticed_after_restart",
        "a restored node restarted again before it recorded that its disk was old"},

@@ -45,6 +45,17 @@ TEST(OldDisks, ANoticedRestoreOfAFollowerOrOfTheLeaderIsJudgedInFull) {
   }
 }
 
+TEST(OldDisks, ACopyWithDamageIsRepairedAndJudgedInFull) {
+  for (const std::string store : {"log", "map"}) {
+    RunResult result = RunWith(R"({"at":"2s","do":"damage","node":3,"store":")" + store +
+                               R"("},{"at":"2s","do":"image","node":3},)" + Restore(3));
+    EXPECT_EQ(Summary(result), "pass") << store;
+    EXPECT_EQ(result.marks["old_disk.copy_needs_repair"], 1U) << store;
+    EXPECT_EQ(result.marks["old_disk.recovered"], 1U) << store;
+    EXPECT_GT(result.checked["LIN-1"], 0U) << store;
+  }
+}
+
 TEST(OldDisks, ARecoveryWaitsForAMemberThatIsDownAndEndsAfterHealing) {
   RunResult result = RunWith(R"({"at":"3s","do":"crash","node":1},)" + Restore(3));
   EXPECT_EQ(Summary(result), "pass");
