@@ -79,7 +79,8 @@ inline WriterId AnyWriter() { return {Any<OriginId>(), AnyFlag() ? Any<BootId>()
 inline VersionVector AnyVector() {
   VersionVector vector;
   for (std::size_t left = AnySize(4); left > 0; --left) vector.Raise(AnyWriter(), Any<OriginSeq>());
-  if (AnyFlag()) vector.Join(VersionVector(std::make_shared<SealedLogs>(Any<Index>())));
+  if (AnyFlag())
+    vector.Join(VersionVector(std::make_shared<SealedLogs>(SealedLogs{Any<Index>(), {}})));
   return vector;
 }
 
