@@ -27,21 +27,15 @@ bool HasMoreThan(const StateMachine& own, const StateMachine& leaders) {
          !leaders.merged().Expanded().Covers(VersionVector(own.merged().sealed()).Expanded());
 }
 
-// Whether each voter lacks an entry that another member has merged, and that no log has any more.
-bool IsEveryStateIncomplete(const Machines& machines, GroupId group, const Raft* leader) {
+// Whether each voter lacks an entry that another one has merged, and that no log has any more.
+bool IsEveryStateIncomplete(const Machines& machines, GroupId group) {
   std::vector<const LogSet*> replicas;
-  std::vector<const LogSet*> voters;
   for (const auto& machine : machines) {
     const Era* const era = machine->serving() ? machine->replica()->era(group) : nullptr;
     const Raft* const raft = machine->serving() ? machine->replica()->group(group) : nullptr;
-    if (raft == nullptr) continue;
-    // A node that was removed may not know it.
-    const Configuration& members = (leader != nullptr ? leader : raft)->configuration();
-    if (!members.IsMember(machine->id())) continue;
-    if (era != nullptr) replicas.push_back(&era->logs());
-    if (!members.IsVoter(machine->id())) continue;
+    if (raft == nullptr || !raft->configuration().IsVoter(machine->id())) continue;
     if (era == nullptr || !raft->needs_state()) return false;
-    voters.push_back(&era->logs());
+    replicas.push_back(&era->logs());
   }
   VersionVector all;
   for (const LogSet* const logs : replicas) all.Join(logs->merged().Expanded());
@@ -52,7 +46,7 @@ bool IsEveryStateIncomplete(const Machines& machines, GroupId group, const Raft*
              seq <= log->second.last().seq;
     });
   };
-  return !voters.empty() && std::ranges::all_of(voters, [&](const LogSet* logs) {
+  return !replicas.empty() && std::ranges::all_of(replicas, [&](const LogSet* logs) {
     return std::ranges::any_of(all.origins(), [&, merged = logs->merged()](const OriginAt& at) {
       return !merged.Holds(at) && !is_in_a_log(at.origin, Next(merged.Of(at.origin)));
     });
@@ -190,7 +184,7 @@ std::optional<std::string> Revival::Poll() {
   for (const auto& one : At(system->self()).replica()->groups()) {
     const Raft* const leader = LeaderOf(one.first);
     if (leader == nullptr && HasRecoveringSoleVoter(machines_, one.first)) continue;
-    if (IsEveryStateIncomplete(machines_, one.first, leader)) continue;
+    if (IsEveryStateIncomplete(machines_, one.first)) continue;
     if (leader != nullptr && NeedsVoterOnLostBranch(machines_, *leader)) continue;
     leaders.push_back(leader);
     if (leader == nullptr) return absl::StrCat("group ", one.first.value(), " has no leader");

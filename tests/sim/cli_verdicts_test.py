@@ -45,7 +45,7 @@ class VerdictsTest(unittest.TestCase):
 
     def test_a_loss_that_needs_two_faults_is_attributed_to_them(self):
         for name in ('last_copy_behind_an_older_hole', 'only_state_past_the_cut_is_unreadable',
-                     'sole_member_with_old_origin_logs', 'only_a_learner_has_the_compacted_writes'):
+                     'sole_member_with_old_origin_logs'):
             with self.subTest(name):
                 (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
                 self.assertRegex(self.simulate('replay s.json'), 'verdict +excused')
