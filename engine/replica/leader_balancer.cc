@@ -44,7 +44,7 @@ void LeaderBalancer::OnLeadershipFailed(const StepContext& step, NodeId peer) {
   if (!IsBarred(peer, now))
     failures.count =
         std::min(failures.count, static_cast<int>(step.options.max_failure_doublings)) + 1;
-  failures.barred_until = now + interval * (kRoundsAfterFailure << (failures.count - 1));
+  failures.barred_until = now + interval * (kRoundsAfterFailure << std::max(failures.count - 1, 0));
 }
 
 bool LeaderBalancer::IsBarred(NodeId peer, MonoTime now) const {

@@ -117,7 +117,9 @@ class DrainBed {
     for (const auto& one : ReplicaFixture::Records<DropOriginPrefix>(effects))
       deletions.emplace_back(one);
     for (const auto& flush : ReplicaFixture::All<FlushMap>(effects)) flush_ = flush.id;
-    const std::vector<ReadOrigin> reads = ReplicaFixture::All<ReadOrigin>(effects);
+    for (const ReadOrigin& read : ReplicaFixture::All<ReadOrigin>(effects)) reads_.push_back(read);
+    // One read leads to the next, so only the outermost call answers them.
+    const bool is_nested = std::exchange(is_serving_, true);
     if (!ReplicaFixture::All<Apply>(effects).empty()) {
       Step(Applied{.group = kGroup,
                    .generation = Generation(1),
@@ -126,7 +128,9 @@ class DrainBed {
                    .mode = node_->Group().mode(),
                    .late = state});
     }
-    for (const ReadOrigin& read : reads) Step(Read(read));
+    if (is_nested) return;
+    for (; !reads_.empty(); reads_.pop_front()) Step(Read(reads_.front()));
+    is_serving_ = false;
   }
 
   // As the log store does, which also needs the entry before the first.
@@ -157,6 +161,8 @@ class DrainBed {
   std::unique_ptr<ReplicaFixture> node_;
   Index last_{5};
   PortRequest flush_;
+  std::deque<ReadOrigin> reads_;
+  bool is_serving_ = false;
 };
 
 TEST(LateDrainStep, SubmitsEveryOriginPastItsCursorInEraOrder) {

@@ -1,6 +1,7 @@
 // Faults that hit all nodes at once, or that must not cost a role, on a cluster of real hosts.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <string>
 
@@ -77,7 +78,7 @@ TEST(EquallySlowDisks, KeepTheirLeaderAndTakeWrites) {
       for (std::uint32_t write = 0; write < 12; ++write) {
         test.cluster.AskPut(kA, "in flight", "v");
         test.Run(Milliseconds(30));
-        EXPECT_TRUE(test.Writes(NodeId(1 + write % nodes)));
+        EXPECT_TRUE(test.Writes(NodeId(1 + write % std::max(nodes, 1U))));
         EXPECT_FALSE(test.replica(kA).disk().is_flapping() && nodes > 1);
         EXPECT_FALSE(test.replica(kA).disk_stalled() && sync_ms == 250);
       }

@@ -47,7 +47,8 @@ void HangOnDescriptor(const char* call, int fd) {
 
 bool Fails(const char* variable, int fd) {
   const char* const link = std::getenv(variable);
-  const std::string part = link == nullptr ? "" : TargetOf(link);
+  if (link == nullptr) return false;
+  const std::string part = TargetOf(link);
   if (part.empty()) return false;
   const std::string path = TargetOf("/proc/self/fd/" + std::to_string(fd));
   struct stat named = {};
