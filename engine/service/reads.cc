@@ -112,10 +112,12 @@ Payload Reads::TokenOf(const Replica& replica, const ReadBatch& batch) {
   if (!MayAwaitLateWrites(replica, group)) return merged;
   const auto is_late = [&](const Payload& token) { return NamesLateWrites(replica, group, token); };
   // Fallback always shows the connection's own writes.
-  const bool is_fallback = batch.options.kind == RequestKind::kFallbackRead;
-  if (!is_fallback && is_late(merged)) return merged;
-  if (is_late(batch.at_least)) return batch.at_least;
-  return !is_fallback && is_late(batch.replaced) ? batch.replaced : merged;
+  if (batch.options.kind == RequestKind::kFallbackRead)
+    return is_late(batch.at_least) ? batch.at_least : merged;
+  for (const Payload& token : {merged, batch.at_least, batch.seen, batch.replaced}) {
+    if (is_late(token)) return token;
+  }
+  return merged;
 }
 
 void Reads::Send(const Context& context, ReadBatch batch) {

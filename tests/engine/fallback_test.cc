@@ -441,6 +441,27 @@ TEST_F(FallbackService, ATokenWaitsAlthoughItsConnectionHasSeenALaterEra) {
   EXPECT_EQ(Shown(Call(read)), "v");
 }
 
+TEST_F(FallbackService, AReadWithATokenOfALaterEraWaitsForTheLateWritesOfItsConnection) {
+  Call(SwitchNamespace{kGroup, Mode::kEventual, {}});
+  cluster_.Run(Seconds(1));
+  Isolate();
+  ASSERT_EQ(Set("k", "v"), "ok");
+  // The read is admitted in the eventual era, and sent again after it.
+  service_->Submit(client_, Execute{.txn = {GetOp{"k"}}, .at_least = Token{2, {}}});
+  const std::vector<ClientRequest> requests = service_->TakeRequests(cluster_.now());
+  ASSERT_EQ(requests.size(), 1U);
+  const ConnectionId reader = client_;
+  std::unique_ptr<Service> own = std::move(service_);
+  Connect(kPeer);
+  Call(SwitchNamespace{kGroup, Mode::kStrong, {}, {kSelf}});
+  service_ = std::move(own);
+  node_ = kSelf;
+  for (int second = 0; second < 3; ++second) HealWithoutDrain();
+  ASSERT_EQ(replica().group(kGroup)->mode().era, 2U);
+  service_->Answer(requests.front().id, {OutcomeKind::kNotApplied, Refusal::kSwitching, {}, {}});
+  EXPECT_EQ(Shown(Await(reader)), "v");
+}
+
 TEST_F(FallbackService, AWaitDoesNotCountAMemberThatASwitchLeavesOutMeanwhile) {
   Connect(kPeer);
   Call(SwitchNamespace{kGroup, Mode::kEventual, {}});
