@@ -302,8 +302,9 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   Raft* raft = context.groups.Find(group);
   if (raft == nullptr) return;
   const EraSlot* const own = raft->needs_state() ? eras_.Current(context.groups, group) : nullptr;
+  // Unlike a damaged state, a diverged one still finishes the writes that it is preparing.
   if (own != nullptr && raft->state_fault() == StateFault::kDiverged &&
-      own->era.state().has_state())
+      own->era.state().has_state() && own->era.writes().preparing() == 0)
     OnStateDamaged(context, group);
   if (own != nullptr && HasStateThatLeaderNeeds(*raft, own->era)) raft->KeepOwnBranch(context.step);
   if (!raft->incoming()) return;

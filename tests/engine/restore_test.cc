@@ -397,6 +397,28 @@ TEST(Restore, AMemberInAnEraThatTheClusterHasLostRefusesRequestsAndKeepsItsWrite
   }
 }
 
+TEST(Restore, AMemberThatFindsItsStateDivergedFinishesTheWriteThatItPrepares) {
+  RestoredCluster cluster;
+  Cluster& nodes = cluster.nodes;
+  LoseSwitch(cluster, kDefaultNamespace, {Mode::kEventual, 0});
+  ReachTerm(nodes, kDefaultNamespace, Next(nodes.raft(kB).term()));
+  ASSERT_EQ(cluster.OutcomeOf(nodes.AskPut(kB, "first", "v")).kind, OutcomeKind::kDone);
+  nodes.Heal();
+  RequestId last;
+  for (int i = 0; i < 300 && nodes.raft(kB).state_fault() == StateFault::kNone; ++i) {
+    nodes.Pass(Milliseconds(10));
+    last = nodes.AskPut(kB, "k", "v");
+    // Only the state machine of node B waits.
+    while (nodes.Deliver(0) || nodes.Work(kA) || nodes.Work(kC) || nodes.Sync(kA) ||
+           nodes.Sync(kB) || nodes.Sync(kC)) {
+    }
+    nodes.Settle();
+  }
+  ASSERT_EQ(nodes.raft(kB).state_fault(), StateFault::kDiverged);
+  EXPECT_EQ(cluster.OutcomeOf(last).kind, OutcomeKind::kDone);
+  EXPECT_NE(cluster.OutcomeOf(nodes.AskPut(kB, "k", "v")).kind, OutcomeKind::kDone);
+}
+
 // Node A has not heard node C since the copy, so the two continue the Raft log without node B, whose last term is later.
 TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
   for (const int written : {1, 20}) {
