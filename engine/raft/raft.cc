@@ -33,6 +33,16 @@ bool HasUnreachableVoter(const StepContext& context, const Raft& raft) {
          });
 }
 
+// If all voters were restored together, only a learner remembers their later terms.
+bool HasUnreachableLearner(const StepContext& context, const Raft& raft) {
+  const Configuration& members = raft.configuration();
+  return context.version >= kClusterVersion7 &&
+         std::ranges::any_of(members.Members(), [&](NodeId node) {
+           return node != raft.self() && !members.IsVoter(node) &&
+                  context.peers.SessionOf(node) == LinkSession();
+         });
+}
+
 bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term term_at_boot) {
   const Configuration& members = raft.configuration();
   if (!members.HasVoterBesides(raft.self()))
@@ -53,7 +63,7 @@ Term UnusedTerm(const StepContext& context, const Raft& raft) {
   const std::uint64_t bits =
       Prf(context.options.seed, NameKey("election.term"), raft.group().value(),
           static_cast<std::uint64_t>(context.now.mono.ns));
-  return Term(Next(raft.term()).value() + Below(bits, kMaxSkippedTerms));
+  return Term(Next(raft.term()).value() + 1 + Below(bits, kMaxSkippedTerms));
 }
 
 void FlagAsRecovering(Message& message) {
@@ -366,6 +376,7 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   if (incoming_) AbandonIncoming(context);
   const bool skips =
       HasRecoveringVoter(*this) || (has_rebooted_voter_ && HasUnreachableVoter(context, *this)) ||
+      (!has_had_leader_ && HasUnreachableLearner(context, *this)) ||
       (last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_));
   const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
   NoteElection(context, kind, self_);
@@ -433,9 +444,12 @@ void Raft::LeaveLeadership(StepContext& context) {
 
 void Raft::SetLeader(StepContext& context, NodeId leader) {
   if (leader_ == leader) return;
-  if (leader != NodeId()) asks_since_ = kNever;
-  if (leader != NodeId()) last_leader_ = leader;
-  if (leader != NodeId()) has_rebooted_voter_ = false;
+  if (leader != NodeId()) {
+    asks_since_ = kNever;
+    last_leader_ = leader;
+    has_had_leader_ = true;
+    has_rebooted_voter_ = false;
+  }
   if (leader != NodeId() && leader != self_) tried_successors_.clear();
   leader_ = leader;
   quorum_lacks_space_ = false;

@@ -516,6 +516,7 @@ class Raft {
   bool is_restored_ = false;
   Revision restored_revision_;
   Term term_at_boot_;
+  bool has_had_leader_ = false;      // since the boot
   bool has_rebooted_voter_ = false;  // since this node last had a leader
   std::optional<MonoTime> writes_doubted_at_;
   bool has_lost_branch_ = false;        // the state has applied entries that the leader's log lacks

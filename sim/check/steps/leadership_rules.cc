@@ -22,13 +22,22 @@ void CheckPreVote(const GroupStep& step) {
   });
 }
 
-void CheckSkippedTerms(const GroupStep& step) {
+void CheckSkippedTerms(const GroupStep& step, bool has_had_leader) {
   const Raft& raft = step.raft;
   const auto* const candidacy = std::get_if<Candidacy>(&raft.role_state());
   const Configuration& members = raft.configuration();
   if (candidacy == nullptr || candidacy->kind != VoteKind::kVote ||
-      raft.term() <= Next(step.before.term) || !members.HasVoterBesides(raft.self()))
+      raft.term() == step.before.term || !members.HasVoterBesides(raft.self()))
     return;
+  const bool skips = raft.term() > Next(step.before.term);
+  const auto is_absent_learner = [&](NodeId node) {
+    return node != raft.self() && !members.IsVoter(node) && !step.replica.IsLinkedWith(node);
+  };
+  if (!has_had_leader && step.version_before >= kClusterVersion7 &&
+      std::ranges::any_of(members.Members(), is_absent_learner))
+    return kLeadershipRule(step, skips,
+                           "skips no term after its boot, although a learner may know later ones");
+  if (!skips) return;
   const auto is_unreachable = [&](NodeId node) {
     return node != raft.self() && members.IsVoter(node) &&
            !(step.replica.IsLinkedWith(node) &&
@@ -95,7 +104,8 @@ void LeadershipRules::OnStep(const GroupStep& step) {
   if (step.raft.asleep()) CheckQuiesced(step);
   CheckCampaign(step);
   CheckPreVote(step);
-  CheckSkippedTerms(step);
+  CheckSkippedTerms(step, has_had_leader_);
+  has_had_leader_ = has_had_leader_ || step.raft.leader() != NodeId();
   if (!step.keeps_leading()) {
     transfer_.reset();
     failed_ = {};

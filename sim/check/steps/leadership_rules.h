@@ -23,7 +23,8 @@ class LeadershipRules {
   void CheckTransferIsNotDue(const GroupStep& step);
   void CheckCampaign(const GroupStep& step);
 
-  NodeSet ordered_;  // to campaign, since another node last led
+  bool has_had_leader_ = false;  // in this boot
+  NodeSet ordered_;              // to campaign, since another node last led
   // Of this leadership:
   MonoTime leads_since_;
   std::optional<Handover> transfer_;  // and when it began
