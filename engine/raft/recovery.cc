@@ -71,8 +71,10 @@ void Raft::OnCommittedEntriesLost(StepContext& context) {
 }
 
 // Otherwise the leader would wait for this node's state, and this node for the leader's.
+// A learner campaigns too. It steps down once its barrier is committed, which a voter on the other branch acknowledges only after
+// it has taken the snapshot.
 void Raft::KeepOwnBranch(StepContext& context) {
-  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() || !Promotable() ||
+  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() ||
       (incoming_ && incoming_->phase > InstallPhase::kWaiting))
     return;
   has_lost_branch_ = needs_state_ = false;
