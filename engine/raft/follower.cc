@@ -153,7 +153,7 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
     const bool comes =
         incoming_ && (incoming_->phase > InstallPhase::kWaiting ||
                       (incoming_->phase == InstallPhase::kWaiting && incoming_->from == from));
-    if (needs_state_ && !comes) Answer(context, from, {}, SnapshotVerdict::kNeeds);
+    if (needs_state_ && !comes) RequestSnapshot(context, from);
     quorum_lacks_space_ = item.lacks_space;
     rests = log_.last() == item.commit && !needs_state_ && !incoming_ && !lacks_space &&
             !is_recovering();

@@ -70,6 +70,8 @@ const char* NameOf(SnapshotVerdict verdict) {
       return "no-space";
     case SnapshotVerdict::kNeeds:
       return "needs";
+    case SnapshotVerdict::kLostBranch:
+      return "lost-branch";
     case SnapshotVerdict::kTooOld:
       return "too-old";
   }

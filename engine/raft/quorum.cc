@@ -43,10 +43,12 @@ VoteResult MajorityVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)>
 namespace {
 
 Index QuorumIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached,
-                  const NodeSet& recovering) {
+                  const NodeSet& recovering, const NodeSet& on_lost_branch) {
   if (recovering.empty()) return MajorityIndex(voters, reached);
-  Index by_all(std::numeric_limits<std::uint64_t>::max());
-  for (const NodeId voter : voters) by_all = std::min(by_all, reached(voter));
+  Index by_all = MajorityIndex(voters, reached);
+  for (const NodeId voter : voters) {
+    if (!Contains(on_lost_branch, voter)) by_all = std::min(by_all, reached(voter));
+  }
   const auto trusted = [&](NodeId voter) {
     return Contains(recovering, voter) ? Index() : reached(voter);
   };
@@ -69,10 +71,11 @@ VoteResult QuorumVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> b
 }  // namespace
 
 Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached,
-                     const NodeSet& recovering) {
-  const Index incoming = QuorumIndex(configuration.incoming, reached, recovering);
+                     const NodeSet& recovering, const NodeSet& on_lost_branch) {
+  const Index incoming = QuorumIndex(configuration.incoming, reached, recovering, on_lost_branch);
   if (!configuration.joint()) return incoming;
-  return std::min(incoming, QuorumIndex(configuration.outgoing, reached, recovering));
+  return std::min(incoming,
+                  QuorumIndex(configuration.outgoing, reached, recovering, on_lost_branch));
 }
 
 VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot,

@@ -22,9 +22,9 @@ constexpr std::size_t MajorityOf(std::size_t voters) { return voters / 2 + 1; }
 Index MajorityIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached);
 VoteResult MajorityVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> ballot);
 
-// The same over the quorums of both voter sets.
+// The same over the quorums of both voter sets. "All voters" leaves out those `on_lost_branch`, as long as a majority remains.
 Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached,
-                     const NodeSet& recovering = {});
+                     const NodeSet& recovering = {}, const NodeSet& on_lost_branch = {});
 VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot,
                  const NodeSet& recovering = {});
 // Whether the nodes for which `in` says true are a quorum.

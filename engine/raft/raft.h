@@ -442,6 +442,7 @@ class Raft {
   void CloseUnusedView(StepContext& context, Leader& leader);
   bool IsTooOld(const StepContext& context, const OpenView& view) const;
   void StartInstall(StepContext& context, ChunkBuffer::Chunk chunk);
+  void RequestSnapshot(StepContext& context, NodeId leader);
   void WantChunk(StepContext& context);
   void OnStateComplete(StepContext& context);
   void AbandonIncoming(StepContext& context);
@@ -463,6 +464,7 @@ class Raft {
   // Requires: `entry` was appended after the restore.
   void EndRecoveryAt(StepContext& context, Index entry);
   // A reply of this term has come from the peer.
+  NodeSet PeersOnLostBranch() const;
   void NoteRecovery(StepContext& context, Progress& peer, bool is_recovering);
   void DoubtWrites(const StepContext& context) { writes_doubted_at_ = context.now.mono; }
   bool ContradictsCommitted(const AppendRequest& request) const;

@@ -42,11 +42,22 @@ void Raft::NoteRecovery(StepContext& context, Progress& peer, bool is_recovering
   if (HasMajorityIn(configuration(), leader.recovering)) DoubtWrites(context);
   AppendOwn(context, {hard_.term, EntryKind::kBarrier, {}});
   peer.recovery_entry = log_.last().index;
+  // A report from before this restore may be out of date. Those that still hold are repeated at each heartbeat.
+  for (Progress& other : leader.peers) other.has_lost_branch = false;
 }
 
 bool Raft::HasRecovered(const Progress& peer) const {
   return peer.recovery_entry != Index() && peer.recovery_entry <= std::min(commit_, peer.match) &&
          Contains(leadership()->recovering, peer.node);
+}
+
+// A commit waits for all voters so that no committed entry is lost. These report that it has happened, and may never acknowledge again.
+NodeSet Raft::PeersOnLostBranch() const {
+  NodeSet nodes;
+  for (const Progress& peer : leadership()->peers) {
+    if (peer.needs_state && peer.has_lost_branch) Insert(nodes, peer.node);
+  }
+  return nodes;
 }
 
 bool Raft::ContradictsCommitted(const AppendRequest& request) const {

@@ -237,12 +237,13 @@ void Raft::MaybeCommit(StepContext& context) {
     const Progress* peer = FindPeer(voter);
     return peer != nullptr ? peer->match : Index();
   };
-  Index counted = CommittedIndex(configuration(), held_by, leader.recovering);
+  const NodeSet lost = leader.recovering.empty() ? NodeSet() : PeersOnLostBranch();
+  Index counted = CommittedIndex(configuration(), held_by, leader.recovering, lost);
   // A later leader may have the entries before a configuration without that one. If it finds them damaged, it judges by
   // the former voters whether they were committed (engine/repair/log_repair.h).
   if (counted > commit_ && counted < configuration_index()) {
     const Configuration former = ConfigurationAt(Before(configuration_index())).configuration;
-    counted = std::min(counted, CommittedIndex(former, held_by, leader.recovering));
+    counted = std::min(counted, CommittedIndex(former, held_by, leader.recovering, lost));
   }
   if (counted <= commit_ || counted > log_.last().index) return;
   if (log_.TermAt(counted) != hard_.term) return;

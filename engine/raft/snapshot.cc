@@ -203,12 +203,15 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
       peer->ResendChunks();
       return;
     case SnapshotVerdict::kNeeds:
+    case SnapshotVerdict::kLostBranch:
       // It says so at every heartbeat. What is being read for it, or was sent to it lately, is on its way.
       if (!peer->needs_state ||
           context.now.mono - peer->chunk_at >=
               context.options.resend + context.options.TimeToSend(peer->chunks.bytes()))
         peer->ResendChunks();
       peer->needs_state = true;
+      peer->has_lost_branch = reply.verdict == SnapshotVerdict::kLostBranch;
+      if (peer->has_lost_branch) MaybeCommit(context);
       return;
     case SnapshotVerdict::kWants:
       break;
@@ -376,6 +379,11 @@ void Raft::Answer(StepContext& context, NodeId to, const SnapshotName& name,
                   SnapshotVerdict verdict) {
   Send(context, to,
        SnapshotReply{.term = hard_.term, .name = name, .verdict = verdict, .next = 0, .match = {}});
+}
+
+void Raft::RequestSnapshot(StepContext& context, NodeId leader) {
+  Answer(context, leader, {},
+         has_lost_branch_ ? SnapshotVerdict::kLostBranch : SnapshotVerdict::kNeeds);
 }
 
 void Raft::WantChunk(StepContext& context) {

@@ -345,7 +345,8 @@ void Get(Decoder& in, SnapshotChunk& m) {
 }
 
 QUORATE_WIRE_FIELDS(SnapshotReply, m.term, m.name,
-                    WithFlag(m.verdict, m.is_recovering, SnapshotVerdict::kNeeds), m.next, m.match)
+                    WithFlag(m.verdict, m.is_recovering, SnapshotVerdict::kLostBranch), m.next,
+                    m.match)
 QUORATE_WIRE_FIELDS(TimeoutNow, m.term)
 QUORATE_WIRE_FIELDS(ReadIndexRequest, m.term, m.id)
 QUORATE_WIRE_FIELDS(ReadIndexReply, m.term, m.id, m.confirmed, m.index)

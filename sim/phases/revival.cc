@@ -66,7 +66,7 @@ bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   });
 }
 
-// A voter with an era or a seal that the leader's log lacks takes no entries, so it is as good as lost to a recovery that needs it.
+// A voter with an era or a seal that the leader's log lacks takes no entries, so it is as good as lost.
 bool NeedsVoterOnLostBranch(const Machines& machines, const Raft& leader) {
   const StateMachine* const leaders =
       machines[leader.self().value() - 1]->host()->machine(leader.group());
@@ -78,13 +78,8 @@ bool NeedsVoterOnLostBranch(const Machines& machines, const Raft& leader) {
            state->applied().index <= leader.log().last().index &&
            !leader.log().Holds(state->applied());
   };
-  const auto counts = [&](NodeId voter) {
-    const Machine& machine = *machines[voter.value() - 1];
-    const Raft* const raft = machine.serving() ? machine.replica()->group(leader.group()) : nullptr;
-    return !is_on_lost_branch(voter) && (raft == nullptr || !raft->is_recovering());
-  };
-  const NodeSet& voters = leader.configuration().incoming;
-  return std::ranges::any_of(voters, is_on_lost_branch) && !HasMajority(voters, counts);
+  return !HasMajority(leader.configuration().incoming,
+                      [&](NodeId voter) { return !is_on_lost_branch(voter); });
 }
 
 }  // namespace

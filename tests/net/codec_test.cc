@@ -255,8 +255,8 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4,
                {129, 130, 131, 132});
-  ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6,
-               {129, 130, 131, 132, 133, 134});
+  ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 7,
+               {129, 130, 131, 132, 133, 134, 135});
   ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 16);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);

@@ -293,9 +293,12 @@ inline Message MessageOfKind(std::size_t kind) {
     case 7:
       return AnySnapshotChunk();
     case 8:
-      return SnapshotReply{
-          Any<Term>(), AnySnapshotName(), AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kNeeds),
-          AnyU64(),    Any<Index>(),      AnyFlag()};
+      return SnapshotReply{Any<Term>(),
+                           AnySnapshotName(),
+                           AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kLostBranch),
+                           AnyU64(),
+                           Any<Index>(),
+                           AnyFlag()};
     case 9:
       return TimeoutNow{Any<Term>()};
     case 10:

@@ -56,6 +56,14 @@ class VerdictsTest(unittest.TestCase):
                 (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
                 self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
 
+    def test_the_cluster_serves_again_after_most_voters_were_restored(self):
+        for name in ('only_a_learner_has_the_compacted_writes', 'recovery_beside_a_lost_branch', 'only_a_learner_knows_the_later_terms'):
+            with self.subTest(name):
+                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
+                self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
+        (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'most_disks_restored.json').read_bytes())
+        self.assertIn('most-disks-old', self.report(seeds=40)['known_losses'])
+
     def test_a_leader_with_an_empty_state_commits_while_the_restored_node_is_down(self):
         scenario = json.loads((KNOWN_LOSSES / 'restored_leader_with_an_empty_state.json').read_text())
         scenario['time']['horizon'] = '20s'

@@ -341,7 +341,8 @@ void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
         snapshots.OnLeft(replica, m);
       },
       [&](const SnapshotReply& m) {
-        if (m.verdict == SnapshotVerdict::kNeeds) eras.OnStateAsked(id, replica.group);
+        if (m.verdict == SnapshotVerdict::kNeeds || m.verdict == SnapshotVerdict::kLostBranch)
+          eras.OnStateAsked(id, replica.group);
         if (m.verdict == SnapshotVerdict::kHolds) promises.OnAckLeft(replica, to, m.term, m.match);
       },
       [&](const TimeoutNow& m) { leaders.OnLeaderMessageLeft(replica, m.term); },
