@@ -139,8 +139,8 @@ enum class SnapshotVerdict : std::uint8_t {  // stored: do not renumber
   kNoSpace = 4,
   kTooOld = 5,  // it does not go on from there: send a later state
   kNeeds = 6,   // its own is spoiled: send one, though its log lacks nothing
-  kLostBranch =
-      7,  // kNeeds, because the leader's log contradicts entries that it has committed; from cluster version 7
+  // `kNeeds`, because the leader's log contradicts entries that it has committed. From cluster version 7.
+  kLostBranch = 7,
 };
 struct SnapshotReply {
   Term term;

@@ -463,8 +463,8 @@ class Raft {
   // ---- recovery.cc ----------------------------------------------------------------------------------------
   // Requires: `entry` was appended after the restore.
   void EndRecoveryAt(StepContext& context, Index entry);
-  // A reply of this term has come from the peer.
   NodeSet PeersOnLostBranch() const;
+  // A reply of this term has come from the peer.
   void NoteRecovery(StepContext& context, Progress& peer, bool is_recovering);
   void DoubtWrites(const StepContext& context) { writes_doubted_at_ = context.now.mono; }
   bool ContradictsCommitted(const AppendRequest& request) const;
