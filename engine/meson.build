@@ -128,6 +128,7 @@ engine_batches = {
     'late/late_logs.cc',
     'late/late_reader.cc',
     'repair/damage_trap.cc',
+    'repair/disputed_rows.cc',
     'repair/entry_recovery.cc',
     'repair/log_repair.cc',
     'repair/logs.cc',

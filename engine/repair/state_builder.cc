@@ -21,8 +21,11 @@ bool LacksSealedEntries(const StateMachine& machine, const EntryList& entries) {
          !machine.merged().Covers(release->upto);
 }
 
-}  // namespace
-namespace {
+// Tables that share a digest have the same result.
+Table FirstTableOfDigest(Table table) {
+  if (IsHistoryTable(table)) return Table::kHistory;
+  return table == Table::kSessionReply ? Table::kSession : table;
+}
 
 // Adds a row's index rows, or deletes them if `value` is nullopt.
 void ChangeIndexes(const MapRow& row, const std::optional<std::string>& value,
@@ -42,13 +45,16 @@ StateBuilder::Sums StateBuilder::Sums::Of(const KvMeta& meta) {
           meta.row_count,  meta.size,           meta.late.digest()};
 }
 
+std::uint64_t& StateBuilder::Sums::DigestOf(Table table) {
+  return table == Table::kRow    ? rows
+         : IsHistoryTable(table) ? history
+         : table == Table::kLate ? late
+                                 : sessions;
+}
+
 void StateBuilder::Sums::Add(Table table, const MapRow& row, int sign) {
   const auto factor = static_cast<std::uint64_t>(sign);  // all sums are modulo 2^64
-  std::uint64_t& sum = table == Table::kRow    ? rows
-                       : IsHistoryTable(table) ? history
-                       : table == Table::kLate ? late
-                                               : sessions;
-  sum += factor * DigestOfMapRow(table, row.key, row.value);
+  DigestOf(table) += factor * DigestOfMapRow(table, row.key, row.value);
   RowView view;
   if (table != Table::kRow || !DecodeRow(row.value, view)) return;
   row_count += factor;
@@ -112,6 +118,7 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
       },
       [&](const rebuild::Verify&) { return Verify(); },
       [&](const rebuild::Discard&) -> Outcome {
+        if (space == space_) disputed_.clear();
         if (absl::Status dropped = map_.Drop(space); !dropped.ok()) return dropped;
         return Result();
       },
@@ -198,10 +205,10 @@ StateBuilder::Outcome StateBuilder::CopyRows(Generation source) {
 StateBuilder::Outcome StateBuilder::SetTarget(const rebuild::SetTarget& target) {
   machine_.reset();
   check_.reset();
+  disputed_.clear();
   if (!DecodeWholeMeta(target.meta.bytes(), meta_))
     return absl::DataLossError("malformed meta row");
   if (!target.is_own || gaps_.size() > options_.max_rebuild_gaps) gaps_ = DigestedTables();
-  if (MatchesTarget()) gaps_.clear();
   return Result{.is_done = MatchesTarget()};
 }
 
@@ -216,7 +223,9 @@ StateBuilder::Outcome StateBuilder::Fill(std::string_view page) {
   }
   // A table that is right stays so, whichever peer has completed it.
   while (!pending_.empty() && Matches(pending_.back().table)) pending_.pop_back();
-  if (MatchesTarget()) gaps_.clear();
+  if (pending_.empty()) {
+    if (absl::Status written = ResolveDisputes(); !written.ok()) return written;
+  }
   return Result{MatchesTarget(), pending_.empty() ? Payload() : EncodeRowRange(pending_.back())};
 }
 
@@ -248,6 +257,22 @@ StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
   return outcome;
 }
 
+absl::Status StateBuilder::ResolveDisputes() {
+  REQUIRE(pending_.empty());
+  for (const auto& [table, rows] : disputed_) {
+    if (Matches(table)) continue;
+    const std::uint64_t difference = Sums::Of(meta_).DigestOf(table) - sums_.DigestOf(table);
+    for (MapChange& change : rows.FindChanges(difference)) {
+      pending_ = {{change.table, change.key, change.key + '\0'}};
+      ReadablePage page;
+      if (change.value) page.rows.push_back({std::move(change.key), *std::move(change.value)});
+      if (absl::Status written = Overwrite(std::move(page)); !written.ok()) return written;
+    }
+  }
+  pending_.clear();
+  return absl::OkStatus();
+}
+
 void StateBuilder::NoteGap(const ReadablePage& page) {
   REQUIRE(!pending_.empty());
   const RowRange& range = pending_.back();
@@ -273,16 +298,19 @@ absl::Status StateBuilder::Overwrite(ReadablePage page) {
     return found != rows.end() && *found == row;
   };
   Sums sums = sums_;
+  DisputedRows& disputed = disputed_[FirstTableOfDigest(table)];
   std::vector<MapChange> changes;
   for (const MapRow& row : old->rows) {
     if (holds(page.rows, row)) continue;
     sums.Add(table, row, -1);
+    disputed.OnRemoved(table, row);
     if (table == Table::kRow) ChangeIndexes(row, std::nullopt, changes);
     changes.push_back({table, row.key, std::nullopt});
   }
   for (MapRow& row : page.rows) {
     if (holds(old->rows, row)) continue;
     sums.Add(table, row, 1);
+    disputed.OnAdded(table, row);
     if (table == Table::kRow) ChangeIndexes(row, std::string(), changes);
     changes.push_back({table, std::move(row.key), std::move(row.value)});
   }
@@ -301,6 +329,7 @@ absl::Status StateBuilder::Overwrite(ReadablePage page) {
 StateBuilder::Outcome StateBuilder::Verify() {
   if (!check_) {
     machine_.reset();
+    disputed_.clear();
     if (absl::Status written = WriteMeta(meta_); !written.ok()) return written;
     check_.emplace(space_, meta_.applied, std::nullopt);
   }

@@ -6,12 +6,14 @@
 // Invariants: only the new generation is written. A step handles about one snapshot chunk.
 // Errors: a step that fails has `ok` false, and reports no damage: the states that it reads are known to be damaged.
 #pragma once
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "engine/kv/state_machine.h"
 #include "engine/rebuild_step.h"
+#include "engine/repair/disputed_rows.h"
 #include "engine/repair/row_pages.h"
 
 namespace quorate {
@@ -34,6 +36,7 @@ class StateBuilder {
     std::uint64_t late = 0;
 
     static Sums Of(const KvMeta& meta);
+    std::uint64_t& DigestOf(Table table);
     // `sign` is 1, or -1 to take the row away.
     void Add(Table table, const MapRow& row, int sign);
   };
@@ -58,6 +61,8 @@ class StateBuilder {
 
   // Replaces the rows at the start of the last pending range, and moves past them.
   absl::Status Overwrite(ReadablePage page);
+  // Gives the disputed rows the versions that match the target's digests, where there are such.
+  absl::Status ResolveDisputes();
   // Of a page of the last pending range.
   void NoteGap(const ReadablePage& page);
   absl::Status WriteMeta(const KvMeta& meta);
@@ -70,7 +75,8 @@ class StateBuilder {
   KvMeta meta_;  // the target
   Sums sums_;    // of the rows in `space_`
   std::vector<RowRange> gaps_;
-  std::vector<RowRange> pending_;  // still to be copied or fetched, the last one first
+  std::vector<RowRange> pending_;           // still to be copied or fetched, the last one first
+  std::map<Table, DisputedRows> disputed_;  // by the first table of their digest
   std::optional<StateMachine> machine_;
   std::optional<StateCheck> check_;
 };

@@ -65,6 +65,7 @@ engine_tests = [
   'late_drain_test',
   'history_spans_test',
   'history_test',
+  'state_builder_test',
 ]
 
 sources = []
