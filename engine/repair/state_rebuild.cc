@@ -405,7 +405,8 @@ void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
   if ((done.is_done || round_->merge) && !lost_.at(round_->group).has_failed &&
       IsOutvoted(round_->targets.front(), round_->own, round_->members, raft(logs).configuration()))
     return FailTarget(logs);
-  if (done.is_done) {
+  // A merge fetches the entries that the own logs lack, so it goes on where a replay could not.
+  if (done.is_done && (!round_->merge || LogsContinue(logs, raft(logs), *round_->at))) {
     round_->phase = Phase::kReplay;
     return ReplayNext(logs);
   }
