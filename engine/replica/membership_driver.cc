@@ -39,7 +39,8 @@ NodeId BestSuccessor(const ReplicaContext& context, const Raft& raft) {
         !peer.needs_state && context.step.peers.DiskOf(peer.node) != DiskCondition::kStalled &&
         context.step.now.mono - peer.there_at() < context.step.options.election_timeout_max &&
         context.step.peers.SessionOf(peer.node) != LinkSession() &&
-        (peer.node != leader.failed_target || leader.peers.size() == 1);
+        (peer.node != leader.failed_target || context.step.now.mono >= leader.failed_until ||
+         leader.peers.size() == 1);
     if (may && (best == nullptr || rank(*best) < rank(peer))) best = &peer;
   }
   return best == nullptr ? NodeId() : best->node;
@@ -258,7 +259,9 @@ void MembershipDriver::ChangeStrong(ReplicaContext& context, Raft& raft,
   // the system group, because a node may never learn that a namespace has removed it.
   const bool transfers = !wanted.contains(context.self());
   if (transfers && change.changes.empty()) {
-    raft.StartTransfer(context.step, BestSuccessor(context, raft));
+    // Another leaving voter would only pass it on, and restart the snapshot that a remaining one may need.
+    if (const NodeId successor = BestSuccessor(context, raft); successor != NodeId())
+      raft.StartTransfer(context.step, successor);
     return;
   }
   for (const NodeId node : now.Members()) {

@@ -158,6 +158,27 @@ TEST_F(Availability, OfTwoRemovedVotersTheDeadOneLeavesFirst) {
     EXPECT_EQ(cluster_.raft(kB, group).configuration().Members(), NodeSet{kB});
 }
 
+// Each new leader would begin the snapshot for the remaining voter again.
+TEST_F(Availability, LeavingVotersDoNotPassLeadershipToEachOther) {
+  cluster_.Feed(kC, DiskSpace{Space::kLow});
+  cluster_.Feed(kC, StateDamaged{kDefaultNamespace, cluster_.raft(kC).log().start().generation});
+  cluster_.Run(Seconds(1));
+  ASSERT_TRUE(cluster_.raft(kC).needs_state());
+  const Term before = cluster_.raft(kA).term();
+  for (const NodeId node : {kA, kB}) {
+    cluster_.Ask(kB, RequestKind::kCatalogue, kSystemGroup,
+                 EncodeCatalogueCommand(ChangeMembers{NodeId(), "", node}));
+  }
+  cluster_.Run(Seconds(3));
+  ASSERT_EQ(cluster_.host(kA)->replica().catalogue().members().size(), 1U);
+  EXPECT_LE(cluster_.raft(kB).term(), Next(before));
+  EXPECT_TRUE(TakesWrites(kB));
+  cluster_.Feed(kC, DiskSpace{Space::kEnough});
+  cluster_.Run(Seconds(5));
+  for (const GroupId group : {kDefaultNamespace, kSystemGroup})
+    EXPECT_EQ(cluster_.raft(kC, group).configuration().Members(), NodeSet{kC});
+}
+
 TEST_F(Availability, ARemovedNodeIsToldAndRemembersIt) {
   cluster_.Crash(kC);
   Change(kA, {NodeId(), "", kC, true});
