@@ -74,7 +74,7 @@ void DisputedRows::KeepVersion(Row& row, std::uint64_t digest, const MapRow& ver
     bytes_ += bytes;
 }
 
-// A donor that lags far behind lacks most rows, which would double the combinations for each of them.
+// A donor that lags far behind lacks most rows, and each would multiply the combinations.
 std::vector<MapChange> DisputedRows::FindChanges(std::uint64_t difference) const {
   std::vector<MapChange> changes = Search(difference, false);
   return changes.empty() ? Search(difference, true) : changes;
