@@ -169,9 +169,11 @@ void Raft::OnLeaderLinkDown(const StepContext& context) {
 
 // A replica that cannot apply leaves elections to the others. If none of them wins, it may hold the only log that can: it
 // then campaigns, but leads only to replicate that log and to transfer leadership.
-// So does a recovering node that has learners. They may have become voters since its copy, and all its voters may be as old.
+// So does a recovering node that has learners, until it meets a leader. They may have become voters since its copy, and all its
+// voters may be as old.
 bool Raft::DefersCampaign(const Options& options) {
-  const bool defers = needs_state_ || (is_recovering() && !configuration().learners.empty());
+  const bool defers =
+      needs_state_ || (is_recovering() && !has_had_leader_ && !configuration().learners.empty());
   if (!defers || deferred_campaigns_ == options.max_deferred_campaigns) return false;
   ++deferred_campaigns_;
   return true;

@@ -64,6 +64,10 @@ class VerdictsTest(unittest.TestCase):
         (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'most_disks_restored.json').read_bytes())
         self.assertIn('most-disks-old', self.report(seeds=40)['known_losses'])
 
+    def test_restored_voters_campaign_although_their_learners_keep_leading(self):
+        (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'old_voters_campaign_between_their_learners.json').read_bytes())
+        self.assertIn('most-disks-old', self.report(seeds=20)['known_losses'])
+
     def test_a_leader_with_an_empty_state_commits_while_the_restored_node_is_down(self):
         scenario = json.loads((KNOWN_LOSSES / 'restored_leader_with_an_empty_state.json').read_text())
         scenario['time']['horizon'] = '20s'
