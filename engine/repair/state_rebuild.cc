@@ -91,8 +91,25 @@ bool CutAtLogStart(LogBatch& batch, const OriginPlace& start) {
   return PlaceAfter(batch) == start;
 }
 
+bool IsLost(const Raft& raft) { return raft.state_fault() == StateFault::kLost; }
+
+// Only a leader sends snapshots, so a leader that needs one and finds no successor has to fetch a later state itself.
+bool LeadsWithStaleState(const Raft& raft) {
+  return raft.leads() && raft.needs_state() && raft.state_fault() == StateFault::kNone &&
+         !raft.has_lost_branch();
+}
+
 bool NeedsRebuild(const Raft* raft) {
-  return raft != nullptr && raft->state_fault() == StateFault::kLost;
+  return raft != nullptr && (IsLost(*raft) || LeadsWithStaleState(*raft));
+}
+
+// A member that was removed after a stale state's position may be the last one with a later state.
+NodeSet DonorsOf(const Raft& raft) {
+  NodeSet nodes = raft.configuration().Members();
+  if (!LeadsWithStaleState(raft)) return nodes;
+  for (const NodeId former : raft.ConfigurationAt(raft.applied()).configuration.Members())
+    Insert(nodes, former);
+  return nodes;
 }
 
 // Whether a majority of the voters has other rows at the target's position.
@@ -147,7 +164,7 @@ void CheckRoundInvariants(const auto& round) {
 // A state does not say which branch of a forked log it has merged (engine/eventual/forks.h).
 bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
   // A removed member supplies no rows, but stays a peer until a state has applied its removal.
-  const NodeSet members = raft.configuration().Members();
+  const NodeSet members = DonorsOf(raft);
   const auto has_forked = [&](const Era& era, WriterId origin, const OriginLog&) {
     return std::ranges::any_of(members,
                                [&](NodeId member) { return era.forks().Has(member, origin); });
@@ -207,7 +224,8 @@ void StateRebuild::OnTimer(const Logs& logs, const LogRepair& log_repair) {
         continue;
     }
     // While the log has holes, the damaged state may hold the only copy of their effects.
-    if (step.space == Space::kEnough) BeginRound(logs, group, !log_repair.is_active(group));
+    const bool may_replay = IsLost(logs.raft({group})) && !log_repair.is_active(group);
+    if (step.space == Space::kEnough) BeginRound(logs, group, may_replay);
   }
 }
 
@@ -281,7 +299,8 @@ void StateRebuild::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
   switch (round.phase) {
     case Phase::kSurvey:
       round.is_inconclusive = round.is_inconclusive || !done.ok;
-      if (const std::optional<StatePosition> own = PositionInMeta(done.bytes))
+      if (const std::optional<StatePosition> own = PositionInMeta(done.bytes);
+          own && IsLost(raft(logs)))
         round.own = Target{raft(logs).self(), done.bytes, *own, raft(logs).rows_of()};
       if (round.own) round.targets.push_back(*round.own);
       return SurveyNext(logs);
@@ -311,7 +330,7 @@ void StateRebuild::BeginSurvey(const Logs& logs) {
   REQUIRE(round_->donors.empty());
   round_->phase = Phase::kSurvey;
   round_->at.reset();
-  for (const NodeId member : raft(logs).configuration().Members()) {
+  for (const NodeId member : DonorsOf(raft(logs))) {
     if (member != raft(logs).self()) round_->donors.push_back(member);
   }
   Run(logs, rebuild::ReadRows{});
@@ -326,7 +345,9 @@ void StateRebuild::SurveyNext(const Logs& logs) {
     return SendRequest(logs);
   }
   std::vector<Target> later = round.members;
-  std::erase_if(later, [](const Target& member) { return member.meta.empty(); });
+  std::erase_if(later, [&own = raft(logs)](const Target& member) {
+    return member.meta.empty() || (!IsLost(own) && member.position.applied.index <= own.applied());
+  });
   std::ranges::stable_sort(later, {}, [](const Target& one) {
     return std::pair(one.position.applied.index, VersionVector().MissingOf(one.position.merged));
   });
