@@ -466,7 +466,8 @@ void Raft::HeardFromLeader(StepContext& context, NodeId leader) {
   REQUIRE(!leads());
   if (!std::holds_alternative<Follower>(role_)) role_ = Follower{};
   is_counted_on_ = false;
-  deferred_campaigns_ = 0;
+  // A leader without a vote steps down before it has sent a snapshot.
+  if (configuration().IsVoter(leader)) deferred_campaigns_ = 0;
   asleep_ = false;
   SetLeader(context, leader);
   leader_contact_ = context.now.mono;
