@@ -53,7 +53,7 @@ bool IsEveryStateIncomplete(const Machines& machines, GroupId group) {
   });
 }
 
-// Its disk is from before the other voters left, so it waits for nodes that no longer vote.
+// Its disk is from before the other voters left, and no leader has told it, so it waits for nodes that no longer vote.
 bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
   const auto raft_of = [group](const Machine& machine) {
     return machine.serving() ? machine.replica()->group(group) : nullptr;
@@ -62,7 +62,8 @@ bool HasRecoveringSoleVoter(const Machines& machines, GroupId group) {
     const Raft* const raft = raft_of(*machine);
     if (raft == nullptr || raft->configuration().incoming.size() != 1) return false;
     const Raft* const voter = raft_of(*machines[raft->configuration().incoming[0].value() - 1]);
-    return voter != nullptr && voter->is_recovering();
+    return voter != nullptr && voter->is_recovering() &&
+           voter->configuration().incoming != raft->configuration().incoming;
   });
 }
 

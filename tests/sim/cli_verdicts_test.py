@@ -68,6 +68,16 @@ class VerdictsTest(unittest.TestCase):
         (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'old_voters_campaign_between_their_learners.json').read_bytes())
         self.assertIn('most-disks-old', self.report(seeds=20)['known_losses'])
 
+    def test_a_restored_sole_voter_takes_the_state_of_a_learner_or_a_former_member(self):
+        scenario = json.loads((KNOWN_LOSSES / 'sole_voter_is_outside_the_cut.json').read_text())
+        demotion = scenario['schedule'][-1]
+        del demotion['learners']
+        for change in {'learners': [1, 2]}, {'learners': [1], 'removed': [2]}, {'removed': [1, 2]}:
+            with self.subTest(change):
+                scenario['schedule'][-1] = demotion | change
+                (self.directory / 's.json').write_text(json.dumps(scenario))
+                self.assertIn('most-disks-old', self.report(seeds=20)['known_losses'])
+
     def test_a_leader_with_an_empty_state_commits_while_the_restored_node_is_down(self):
         scenario = json.loads((KNOWN_LOSSES / 'restored_leader_with_an_empty_state.json').read_text())
         scenario['time']['horizon'] = '20s'
