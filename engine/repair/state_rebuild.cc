@@ -236,6 +236,8 @@ void StateRebuild::BeginRound(const Logs& logs, GroupId group, bool may_replay) 
   Generation& generation = lost_.at(group).generation;
   if (generation <= start.generation) generation = lost.NewGeneration();
   round_ = Round{group, start.generation, generation, logs.step().now.mono};
+  round_->is_inconclusive =
+      !IsLost(lost);  // if the state is lost later, this round has not tried it
   const bool has_entries = LogsContinue(logs, lost, {{}, start.mode}) ||
                            (lost_.at(group).has_failed && CanReplayWithPeers(logs, lost));
   if (!may_replay || !IsTrusted(logs, lost) || !has_entries) return BeginSurvey(logs);
@@ -346,7 +348,8 @@ void StateRebuild::SurveyNext(const Logs& logs) {
   }
   std::vector<Target> later = round.members;
   std::erase_if(later, [&own = raft(logs)](const Target& member) {
-    return member.meta.empty() || (!IsLost(own) && member.position.applied.index <= own.applied());
+    if (IsLost(own)) return member.meta.empty();
+    return member.status != StateStatus::kInUse || member.position.applied.index <= own.applied();
   });
   std::ranges::stable_sort(later, {}, [](const Target& one) {
     return std::pair(one.position.applied.index, VersionVector().MissingOf(one.position.merged));

@@ -6,7 +6,7 @@
 //     a later state is the target  replay up to that member's position, and fetch all that it can read
 //     the namespace is eventual    merge the members' states (state_merge.h)
 //   Rows may come from any position, because a target counts as reached only if they match the digests in its meta row.
-//   A leader whose state is only stale, because it cannot apply its log, takes nothing but later states as targets.
+//   A leader whose state is only stale, because it cannot apply its log, takes only later states that are in use as targets.
 //   The result is installed like a snapshot. Rounds repeat until the state is repaired in some way.
 // Invariants: one round runs at a time on a node. The damaged state is not changed, so peers can go on reading it.
 // Source: docs/internals/repair.md.
