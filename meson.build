@@ -5,7 +5,6 @@ project(
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
-    'cpp_std=c++20',
     'buildtype=debugoptimized',
     'warning_level=3',
     'b_staticpic=false',
@@ -18,17 +17,25 @@ project(
 
 fs = import('fs')
 cpp = meson.get_compiler('cpp')
+oldest_compiler = {'gcc': '16', 'clang': '22'}.get(cpp.get_id(), '0')
+if cpp.version().version_compare('<' + oldest_compiler)
+  error('Quorate needs GCC 16 or Clang 22, but CXX is @0@ @1@'.format(cpp.get_id(), cpp.version()))
+endif
+# A flag, because the option cpp_std of Meson 1.0 (Debian 12) ends at C++20. With one dash, Meson would recommend that option.
+cpp_standard = '--std=c++23'
+# Debian 12's Abseil includes <ciso646>, which has a #warning.
+add_project_arguments(cpp_standard, '-Wno-cpp', language: 'cpp')
 add_project_arguments(
   cpp.get_supported_arguments('-Wconversion', '-Wshadow', '-Wswitch-enum'),
   language: 'cpp',
 )
 if cpp.get_id() == 'gcc'
-  # False alarms of GCC 12 inside InlinedVector and std::string once it inlines them (GCC bugs 105562,
-  # 105651). Clang keeps its own -Wuninitialized, and the gate builds with both.
+  # False alarms inside InlinedVector once GCC inlines it, and about initializer lists in one arm of `?:`. Clang keeps its own
+  # -Wuninitialized and -Wdangling, and the gate builds with both.
   add_project_arguments(
     '-Wno-uninitialized',
     '-Wno-maybe-uninitialized',
-    '-Wno-restrict',
+    '-Wdangling-pointer=1',
     language: 'cpp',
   )
   # Fewer garbage collections in the compiler: about a fifth less time, for 250 MB more for each job.
@@ -45,7 +52,7 @@ if get_option('b_sanitize').contains('undefined')
   add_project_arguments('-fno-sanitize-recover=undefined', language: 'cpp')
 endif
 if cpp.get_id() == 'clang' and get_option('b_sanitize') != 'none'
-  # Do not shorten these builds with `-mllvm -optimize-regalloc=false`: Clang 14 then miscompiles saturating subtractions, and the
+  # Do not shorten these builds with `-mllvm -optimize-regalloc=false`: it has miscompiled saturating subtractions, and the
   # cleanup of strings after an exception.
   # A copy, because its path in the build directory is the same in every checkout, which the compiler cache needs.
   configure_file(input: 'tests/ubsan_ignorelist.txt', output: 'ubsan_ignorelist.txt', copy: true)

@@ -386,7 +386,7 @@ clock_library = custom_target(
   ],
   command: [
     cpp.cmd_array(),
-    ['-std=c++20', '-O2', '-Wall', '-Wextra', '-U_FORTIFY_SOURCE', '-fno-exceptions', '-fno-rtti', '-fPIC', '-shared', '-s'],
+    [cpp_standard, '-O2', '-Wall', '-Wextra', '-U_FORTIFY_SOURCE', '-fno-exceptions', '-fno-rtti', '-fPIC', '-shared', '-s'],
     ['-Wl,--as-needed', '-Wl,-z,defs', '-I@SOURCE_ROOT@', '@INPUT@', '-o', '@OUTPUT@'],
   ],
 )

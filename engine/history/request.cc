@@ -41,7 +41,8 @@ std::optional<std::span<const Step>> TakeSteps(std::span<const Step>& steps, std
 std::optional<std::size_t> CountBranch(std::span<const Step> steps, std::size_t depth) {
   std::size_t count = 0;
   for (; !steps.empty(); ++count) {
-    const Step& step = TakeSteps(steps, 1).value_or(steps).front();
+    const Step& step = steps.front();
+    steps = steps.subspan(1);
     if (IsAnyOf<Read, Write, Erase, Import>(step)) continue;
     const auto* const branch = std::get_if<If>(&step);
     if (branch == nullptr || depth == kMaxNesting) return std::nullopt;

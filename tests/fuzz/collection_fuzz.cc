@@ -51,7 +51,7 @@ void CheckChanges(const Collection& collection, FieldList fields,
       removed += is_present ? 1 : 0;
     } else {
       changes.push_back({names[i], names[i - 1]});
-      (is_present ? *field : fields.emplace_back()) = {names[i], names[i - 1]};
+      (is_present ? *field : fields.emplace_back()) = std::pair(names[i], names[i - 1]);
       added += is_present ? 0 : 1;
     }
   }

@@ -33,6 +33,14 @@ expect 64 'upgrade: expected no argument' upgrade --released nowhere
 expect 64 'case: needs a file' case
 expect 64 'nowhere.cc: no such file' case nowhere.cc
 
+# A compiler or a Node.js that is too old is named before anything is installed or built.
+stub old-g++ 'echo 15.2.0'
+(export CXX=old-g++ && expect 69 'needs GCC 16 or later, but old-g++ is version 15' build && exit "$failures") || fail 'an old GCC'
+(export CXX=no-g++ && expect 69 'needs GCC 16 or later, but no-g++ is not installed' build && exit "$failures") || fail 'no GCC'
+stub node 'echo v24.1.0'
+expect 69 'needs Node.js 26 or later, but node is version 24' setup
+rm "$work/node"
+
 # Nothing is installed and this is not root: one line to run, exit 69, for every verb that needs packages.
 stub pkg-config 'exit 1'
 stub apt-get 'exit 100'

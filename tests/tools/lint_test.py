@@ -23,7 +23,7 @@ class LintTest(unittest.TestCase):
         for path in ('.clang-tidy', '.flake8', 'mypy.ini', 'tools/lib/lint.py', 'tools/lib/lint_cpp.py'):
             self.write(path, (ROOT / path).read_text(encoding='utf-8'))
         self.write('tools/lib/lint_exempt.txt', 'tools/lib/lint.py\ntools/lib/lint_cpp.py\nold.py\nengine/old.h\n')
-        self.write('build/compile_commands.json', json.dumps([{'command': 'g++ -std=c++20 -DTWO=2 -c unity0.cpp'}]))
+        self.write('build/compile_commands.json', json.dumps([{'command': 'g++ --std=c++23 -DTWO=2 -c unity0.cpp'}]))
 
     def write(self, path, text):
         (self.root / path).parent.mkdir(parents=True, exist_ok=True)
@@ -76,7 +76,7 @@ class LintTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    if not all(map(shutil.which, ('clang-tidy', 'flake8', 'mypy', 'shellcheck'))):
+    if not all(map(shutil.which, ('clang-tidy-22', 'flake8', 'mypy', 'shellcheck'))):
         print('skipped: the linters are not installed; run tools/dev setup')
         sys.exit(77)
     unittest.main()

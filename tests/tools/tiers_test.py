@@ -99,7 +99,7 @@ class TiersTest(unittest.TestCase):
 
     def test_warnings_of_a_newer_compiler_are_errors_only_on_request(self):
         compiler = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / 'g++'
-        for version, setting, expected in (('12.2.0', '', 'true'), ('14.2.0', '', 'false'), ('14.2.0', 'true', 'true')):
+        for version, setting, expected in (('16.2.0', '', 'true'), ('17.1.0', '', 'false'), ('17.1.0', 'true', 'true')):
             compiler.write_text(f'#!/bin/sh\necho "g++ (Debian {version}-1) {version}"\n')
             compiler.chmod(0o755)
             script = f'uname() {{ echo x86_64; }}; CXX={compiler} DEV_WERROR={setting}; werror_option'

@@ -7,6 +7,7 @@
 #include <deque>
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <ranges>
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
@@ -121,8 +122,8 @@ class DiskRestore {
     driver_.AwaitWrites([&writer] { return writer.acknowledged(); });
   }
   void AwaitAllWriters() const {
-    std::vector<std::uint64_t> before;
-    for (const SequenceWriter& writer : writers_) before.push_back(writer.acknowledged());
+    const auto before = writers_ | std::views::transform(&SequenceWriter::acknowledged) |
+                        std::ranges::to<std::vector>();
     for (std::size_t i = 0; i < writers_.size(); ++i)
       driver_.Await("every client", [&] { return writers_[i].acknowledged() > before[i] + 10; });
   }
@@ -210,7 +211,8 @@ class DiskRestore {
       for (std::size_t i = 0; i < writer.writes().size(); ++i) {
         OutageKey& key = keys[writer.KeyOf(i)];
         const bool may_be_listed = &writer == &WriterOf(switched_) && i >= first_late_;
-        (name == eventual_ || may_be_listed ? key.local : key.strong) = {writer.writes()[i]};
+        auto& writes = name == eventual_ || may_be_listed ? key.local : key.strong;
+        writes = {writer.writes()[i]};
         key.is_discarded = &writer == &WriterOf(eventual_) && i >= first_uncopied_ &&
                            i < first_restored_ && !replicated_.contains(writer.KeyOf(i));
       }

@@ -21,7 +21,7 @@ run_cases() {
   code=0
   for file in "$@"; do
     # shellcheck disable=SC2086  # a list of words
-    "${CXX:-g++}" -std=c++20 -O0 -g -I "$root" -o "$program" "$file" "$root/build/sim/libquorate_cases.a" \
+    "${CXX:-g++}" -std=c++23 -Wno-cpp -O0 -g -I "$root" -o "$program" "$file" "$root/build/sim/libquorate_cases.a" \
       "$root/build/net/libquorate_net.a" "$root/build/engine/libengine.a" $libraries && "$program" || code=1
   done
   rm -f "$program"

@@ -18,6 +18,7 @@ import shlex
 import subprocess
 import tempfile
 
+PROGRAM = 'clang-tidy-22'
 MAX_CACHE_ENTRIES = 5000
 MAX_BATCH_FILES = 100
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
@@ -32,9 +33,15 @@ def compiler_flags(build: pathlib.Path) -> list[str]:
     flags: dict[str, str] = {}
     for entry in json.loads((build / 'compile_commands.json').read_text(encoding='utf-8')):
         for word in shlex.split(entry['command']):
-            if word.startswith(('-D', '-isystem', '-I/', '-std=')):
+            if word.startswith(('-D', '-isystem', '-I/', '--std=')):
                 flags.setdefault(word.split('=')[0], word)
     return sorted(flags.values())
+
+
+def standard_library_flag() -> str:
+    """Selects the standard library of g++, which may be newer than that of the distribution's GCC."""
+    libgcc = subprocess.run(['g++', '-print-libgcc-file-name'], text=True, capture_output=True, check=True).stdout.strip()
+    return f'--gcc-install-dir={pathlib.Path(libgcc).resolve().parent}'
 
 
 def included_by(root: pathlib.Path, path: str) -> set[str]:
@@ -56,15 +63,15 @@ class Tidy:
         self.root = root
         self.headers = headers
         self.flags = ['-xc++', '-I.', '-Ibuild', '-Ibuild/sim', '-isystembuild/net/proto', *SHALLOW_ANALYSIS,
-                      *compiler_flags(root / 'build')]
-        version = subprocess.run(['clang-tidy', '--version'], capture_output=True, check=True).stdout
+                      standard_library_flag(), *compiler_flags(root / 'build')]
+        version = subprocess.run([PROGRAM, '--version'], capture_output=True, check=True).stdout
         self.setup = version + (root / '.clang-tidy').read_bytes()
         self.cache = pathlib.Path(os.environ.get('XDG_CACHE_HOME') or pathlib.Path.home() / '.cache') / 'quorate' / 'clang-tidy'
         self.cache.mkdir(parents=True, exist_ok=True)
 
     def command(self, path: str, reported: set[str]) -> list[str]:
         names = '|'.join(re.escape(name) for name in sorted(reported))
-        return ['clang-tidy', '--quiet', '--config-file=.clang-tidy', f'--header-filter=(^|/)({names or "none"})$', path, '--', *self.flags]
+        return [PROGRAM, '--quiet', '--config-file=.clang-tidy', f'--header-filter=(^|/)({names or "none"})$', path, '--', *self.flags]
 
     def record_of(self, path: str) -> pathlib.Path:
         """The cache entry that exists if `path` has passed in its present state."""

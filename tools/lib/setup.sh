@@ -5,7 +5,7 @@ export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 [ -n "${HOME-}${CCACHE_DIR-}" ] || export CCACHE_DIR="$root/build/ccache"
 
 # Each entry is DEBIAN_PACKAGE:KIND:NAME. KIND and NAME say how to detect it on any distribution (is_installed).
-packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:command:meson ninja-build:command:ninja
+packages_build="libc6-dev:header:stdio.h pkg-config:command:pkg-config meson:command:meson ninja-build:command:ninja
   ccache:command:ccache lld:command:ld.lld python3:command:python3 binutils:command:nm libabsl-dev:library:absl_strings
   librocksdb-dev:library:rocksdb nlohmann-json3-dev:library:nlohmann_json libmicrohttpd-dev:library:libmicrohttpd
   libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc
@@ -13,15 +13,15 @@ packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:comm
   liblua5.1-0-dev:library:lua5.1 lua-cjson-dev:library:lua5.1-cjson lua-bitop-dev:library:lua5.1-bitop"
 packages_test='libgtest-dev:library:gtest librapidcheck-dev:header:rapidcheck.h libbenchmark-dev:library:benchmark git:command:git'
 packages_clients='redis-server:command:redis-server redis-tools:command:redis-cli python3-redis:python:redis
-  python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip
+  python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl iproute2:command:ip
   etcd-server:command:etcd etcd-client:command:etcdctl python3-etcd3:python:etcd3
   python3-grpcio:python:grpc python3-protobuf:python:google.protobuf
   curl:command:curl protobuf-compiler-grpc:command:grpc_python_plugin'
 packages_core='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf openssl:command:openssl iproute2:command:ip'
 packages_format='clang-format:command:clang-format'
-packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
-packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llvm:command:llvm-symbolizer'
-packages_models='spin:command:spin gcc:command:gcc'
+packages_lint='clang-tidy-22:command:clang-tidy-22 flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
+packages_sanitizers='clang-22:command:clang++-22 libclang-rt-22-dev:sanitizer:address llvm-22:command:llvm-symbolizer-22'
+packages_models='spin:command:spin'
 packages_browser='chromium:command:chromium'
 packages_docs='mkdocs:python:mkdocs mkdocs-material:theme:material python3-pymdownx:python:pymdownx'
 packages_try='redis-tools:command:redis-cli'
@@ -57,7 +57,7 @@ is_installed() {
     gopackage) [ -d "/usr/share/gocode/src/$2" ] ;;
     perl) perl "-M$2" -e 1 ;;
     ruby) ruby -e "require '$2'" ;;
-    sanitizer) echo 'int main() {}' | clang++ "-fsanitize=$2" -xc++ -o /dev/null - ;;
+    sanitizer) echo 'int main() {}' | clang++-22 "-fsanitize=$2" -xc++ -o /dev/null - ;;
     *) false ;;
   esac
 } >/dev/null 2>&1
@@ -74,11 +74,27 @@ without_services() (
   "$@"
 )
 
+# need_version NAME MAJOR COMMAND... — exits 69 unless COMMAND prints at least that major version. Debian 12 and 13 have only
+# older packages of these programs, so they are not installed here.
+need_version() {
+  version_name=$1 version_wanted=$2
+  shift 2
+  version_found=$("$@" 2>/dev/null | sed -n 's/^v\{0,1\}\([0-9][0-9]*\).*/\1/p')
+  [ "${version_found:-0}" -lt "$version_wanted" ] || return 0
+  printf 'tools/dev: needs %s %s or later, but %s is %s; see "Toolchain" in CONTRIBUTING.md\n' "$version_name" "$version_wanted" \
+    "$1" "${version_found:+version }${version_found:-not installed}" >&2
+  exit 69
+}
+
 # need_packages SET... — installs what is missing. Without root or without apt, it says what to install and exits 69.
 need_packages() {
   missing=''
   described=''
   for set in "$@"; do
+    case $set in
+      build) need_version GCC 16 "${CXX:-g++}" -dumpversion ;;
+      clients) need_version Node.js 26 node --version ;;
+    esac
     eval "wanted=\$packages_$set"
     for entry in $wanted; do
       probe=${entry#*:}
@@ -205,18 +221,18 @@ need_kubernetes() {
   exit 69
 }
 
-# Warnings are errors with the compilers of Debian 12 on x86-64, for which the tree has none. Other compilers may find new ones,
+# Warnings are errors with GCC 16 and Clang 22 on x86-64, for which the tree has none. Other compilers may find new ones,
 # which must not stop a newcomer's build. DEV_WERROR=true or false overrides this.
 werror_option() {
-  if [ "$(uname -m)" = x86_64 ] && "${CXX:-g++}" --version | grep -qE '\(Debian 12\.2\.|^Debian clang version 14\.'; then
+  if [ "$(uname -m)" = x86_64 ] && "${CXX:-g++}" --version | grep -qE '(\) 16|clang version 22)\.'; then
     echo "-Dwerror=${DEV_WERROR:-true}"
   else
     echo "-Dwerror=${DEV_WERROR:-false}"
   fi
 }
 
-# configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options changed. CXX names the
-# compiler (default g++). Without options it uses -O1 and no debug information, which compiles in less than half the time
+# configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options or compiler changed. CXX
+# names the compiler (default g++). Without options it uses -O1 and no debug information, which compiles in less than half the time
 # of -O2 -g1. Tests are off until configure_tests, which changes no compiler flag.
 # The lock is for concurrent calls in one checkout, since the directory may be deleted.
 configure() {
@@ -224,7 +240,7 @@ configure() {
   folder=$root/$1
   shift
   compiler=${CXX:-g++}
-  wanted="$compiler $*"
+  wanted="$compiler $("$compiler" -dumpversion) $*"
   if [ -f "$folder/build.ninja" ] && [ "$(cat "$folder/dev-options" 2>/dev/null)" = "$wanted" ]; then
     return 0
   fi
@@ -262,9 +278,12 @@ reconfigure_tests() {
   return 1
 } 9<"$root/meson.build"
 
+# The package keeps the compiler's libstdc++ here if it is not Debian's (package.sh).
+private_libraries=/usr/lib/quorate
+
 # The -O2 build, for the package and for benchmarks of real clusters.
 configure_optimized() {
-  configure build-package --prefix=/usr
+  configure build-package --prefix=/usr "-Dcpp_link_args=-Wl,-rpath,$private_libraries"
 }
 
 # announce WHAT NAME... — says how long WHAT usually takes: the sum of these rows of durations.txt.

@@ -75,13 +75,21 @@ check_scripts() {
 for path in sys.argv[1:]: ast.parse(open(path, encoding="utf-8").read(), path)' tools/lib/*.py tests/*/*.py
 }
 
-# configure_for_tests DIRECTORY — the sanitizers use Clang, so that both compilers see the tree.
+# configure_sanitized DIRECTORY SANITIZERS — with Clang, so that both compilers see the tree. Left alone, Clang would take the
+# standard library of the distribution's GCC, which may be older than that of g++.
+configure_sanitized() {
+  library=--gcc-install-dir=$(dirname "$(realpath "$(g++ -print-libgcc-file-name)")")
+  CXX=clang++-22 configure "$1" "-Db_sanitize=$2" -Db_lundef=false -Doptimization=1 -Ddebug=true \
+    "-Dcpp_args=$library" "-Dcpp_link_args=$library"
+}
+
+# configure_for_tests DIRECTORY
 configure_for_tests() {
   case $1 in
     build) configure build ;;
     build-package) configure_optimized ;;
-    build-asan) CXX=clang++ configure "$1" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Ddebug=true ;;
-    build-tsan) CXX=clang++ configure "$1" -Db_sanitize=thread -Db_lundef=false -Doptimization=1 -Ddebug=true ;;
+    build-asan) configure_sanitized "$1" address,undefined ;;
+    build-tsan) configure_sanitized "$1" thread ;;
     build-non-unity) configure "$1" -Dunity=off -Doptimization=0 -Ddebug=false ;;
   esac
   reconfigure_tests "$1"
