@@ -37,7 +37,7 @@ void DialPlan::Reached(Link link) {
 
 std::optional<std::string> DialPlan::TakeReport(MonoTime now) {
   std::sort(failures_.begin(), failures_.end());  // name servers rotate their answers
-  const std::string why = absl::StrJoin(std::exchange(failures_, {}), "; ");
+  std::string why = absl::StrJoin(std::exchange(failures_, {}), "; ");
   if (why.empty() || now < quiet_until_ || std::count(reported_.begin(), reported_.end(), why) > 0)
     return std::nullopt;
   quiet_until_ = now + kBetweenDialReports;

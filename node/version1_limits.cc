@@ -40,7 +40,7 @@ bool IsPastVersion1(Kv& log) {
 
 absl::StatusOr<SizeLimits> ReplaceVersion1Limits(const std::string& data,
                                                  const SizeLimits& current) {
-  const absl::Status written = WriteLimits(
+  absl::Status written = WriteLimits(
       data, absl::StrCat(current.max_key_bytes, " ", current.max_value_bytes, " ",
                          current.max_batch_operations, " ", current.max_batch_bytes, "\n"));
   if (!written.ok()) return written;

@@ -336,7 +336,7 @@ StateBuilder::Outcome StateBuilder::Verify() {
   const absl::StatusOr<bool> is_finished = check_->GoOn(map_, options_.rebuild_check_bytes);
   if (!is_finished.ok()) return is_finished.status();
   if (!*is_finished) return Result();
-  const absl::Status opens = StateMachine::Open(map_, space_, options_.kv).status();
+  absl::Status opens = StateMachine::Open(map_, space_, options_.kv).status();
   if (!opens.ok()) return opens;
   return Result{.is_done = true};
 }

@@ -19,7 +19,7 @@ constexpr int kMaxAbortAttempts = 4;
 
 // Fails the call with the operation's error, or calls `then(value)`.
 template <class T, class Then>
-void RunOperation(Rpc& rpc, api::Operation<T> operation, Then then) {
+void RunOperation(Rpc& rpc, api::Operation<T> operation, const Then& then) {
   if (auto action = operation.Describe(rpc.node())) rpc.Audit(*std::move(action));
   AskOrFail(rpc, {}, std::move(operation.request),
             [&rpc, finish = std::move(operation.finish), then](const service::Result& result) {

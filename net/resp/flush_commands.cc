@@ -46,7 +46,7 @@ class NamespaceFlush {
 
  private:
   template <class Next>
-  void Submit(OwnedTxn txn, Next next) const {
+  void Submit(OwnedTxn txn, const Next& next) const {
     const service::Scope& own = call_->connection().scope();
     // Stale reads would miss keys.
     const service::Scope scope{groups_.back(),

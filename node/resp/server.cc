@@ -198,7 +198,8 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   }
   void Discard() {
     const std::optional<std::string_view> got = stream_.Read(server_.room_);
-    if (!got || (discarded_ += got->size()) > kMostDiscarded) server_.Close(*this);
+    if (got) discarded_ += got->size();
+    if (!got || discarded_ > kMostDiscarded) server_.Close(*this);
   }
 
   RespServer& server_;

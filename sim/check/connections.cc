@@ -151,9 +151,9 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
       ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
   }
   if (!result.is_done() || shape.operations == 0) return;
-  const std::optional<SerialPoint> point = result.outcome.by_fallback
-                                               ? LocateFallback(submitted, result)
-                                               : results_.Locate(submitted, result);
+  std::optional<SerialPoint> point = result.outcome.by_fallback
+                                         ? LocateFallback(submitted, result)
+                                         : results_.Locate(submitted, result);
   if (!point) return;
   // In fallback, a refresh of an absent key has no entry.
   const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure()) &&

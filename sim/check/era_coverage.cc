@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <tuple>
 
 #include "engine/rows/row.h"
@@ -62,9 +63,7 @@ VersionVector EraCoverage::SealedAt(Index index) const {
 }
 
 std::vector<Index> EraCoverage::Removals() const {
-  std::vector<Index> indexes;
-  for (const Removal& removal : removals_) indexes.push_back(removal.index);
-  return indexes;
+  return removals_ | std::views::transform(&Removal::index) | std::ranges::to<std::vector>();
 }
 
 bool EraCoverage::Removal::Removes(std::uint32_t era, const std::string& key,

@@ -16,7 +16,7 @@ namespace quorate::sim {
 namespace {
 
 absl::StatusOr<std::string> BundledDirectory(const CliWorld& world, std::string_view name) {
-  const std::string path = Cat(world.scenarios, "/", name);
+  std::string path = Cat(world.scenarios, "/", name);
   std::error_code error;
   if (std::filesystem::is_directory(path, error)) return path;
   return absl::NotFoundError(Cat(
@@ -45,7 +45,7 @@ absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string
   absl::StatusOr<std::string> directory = BundledDirectory(world, "examples");
   const std::optional<std::string_view> embedded = EmbeddedFile(name + ".json");
   if (!directory.ok() && embedded && !scratch.empty()) {
-    const std::string path = Cat(scratch, "/", name, ".json");
+    std::string path = Cat(scratch, "/", name, ".json");
     if (absl::Status written = WriteText(path, std::string(*embedded)); !written.ok())
       return written;
     return path;

@@ -157,7 +157,7 @@ std::optional<ProgramStep> ProcessSockets::TakeStep(Closes closes) {
                           (connection.is_busy && closes == Closes::kAfterReply) ||
                           (!connection.is_broken && connection.stream.is_blocked());
     if (!connection.has_ended || has_more) continue;
-    const ProgramStep step{.kind = ProgramStep::Kind::kClose, .connection = number};
+    ProgramStep step{.kind = ProgramStep::Kind::kClose, .connection = number};
     connections_.erase(step.connection);
     return step;
   }

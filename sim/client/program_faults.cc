@@ -83,12 +83,14 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
     };
     const auto found = std::ranges::find_if(script->programs.faults, strikes);
     if (found != script->programs.faults.end()) fault = *found;
-  } else if (shared_.now() < shared_.config.time.horizon_ns && exposure != Exposure::kNone &&
-             (fault = Draw(command, exposure))) {
-    fault->command = name;
-    fault->nth = nth_of_name;
-    fault->resets = EndsConnection(fault->kind) && Happens(config_.reset_parts, Bits(14));
-    if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
+  } else if (shared_.now() < shared_.config.time.horizon_ns && exposure != Exposure::kNone) {
+    fault = Draw(command, exposure);
+    if (fault) {
+      fault->command = name;
+      fault->nth = nth_of_name;
+      fault->resets = EndsConnection(fault->kind) && Happens(config_.reset_parts, Bits(14));
+      if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
+    }
   }
   ++commands_;
   // Idle connections are counted as they end.

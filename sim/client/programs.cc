@@ -95,7 +95,7 @@ void Programs::Start() {
       shared_.recording->programs.version = script->programs.version;
   }
   SimNet& net = context_.clients.wire.net();
-  for (Endpoint node = 0; node < shared_.nodes; ++node) {
+  for (Endpoint node = 0; node < static_cast<Endpoint>(shared_.nodes); ++node) {
     for (const std::uint32_t program : {clients_, clients_ + 1}) {
       net.Heal(node, shared_.EndpointOfClient(program));
       net.Heal(shared_.EndpointOfClient(program), node);

@@ -202,7 +202,7 @@ class Injector::Handlers {
     if (direction == Direction::kInto) way = CutWay::kInto;
     if (direction == Direction::kOutOf) way = CutWay::kOutOf;
     std::vector<std::vector<Endpoint>> sides(2);
-    for (Endpoint one = 0; one < shared_.nodes; ++one)
+    for (Endpoint one = 0; one < static_cast<Endpoint>(shared_.nodes); ++one)
       sides[one == shared_.EndpointOf(node) ? 0 : 1].push_back(one);
     return CutBetween(sides, way);
   }
@@ -225,7 +225,7 @@ class Injector::Handlers {
   // The cut separates a leader from all its peers, and affects no other link between nodes.
   void MarkIsolatedLeader(const std::vector<DirectedLink>& links) {
     const std::size_t peers = shared_.nodes - 1;
-    for (Endpoint node = 0; node < shared_.nodes; ++node) {
+    for (Endpoint node = 0; node < static_cast<Endpoint>(shared_.nodes); ++node) {
       if (!injector_.machines_[node]->LeadsAny()) continue;
       std::size_t out = 0, in = 0, elsewhere = 0;
       for (const auto& [from, to] : links) {

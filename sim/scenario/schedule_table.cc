@@ -52,6 +52,7 @@ struct KeyCollector {
     } else if constexpr (std::integral<T>) {
       return SchemaOfNumber(format...);
     } else if constexpr (std::is_enum_v<T>) {
+      // NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): only the type selects the overload
       return Cat(R"({"enum":[)", ListWords(JsonWords(T()), "\"", ","), "]}");
     } else if constexpr (std::same_as<T, NodeId>) {
       return R"({"type":["integer","string"],"minimum":1,"pattern":"^n[1-9]$"})";

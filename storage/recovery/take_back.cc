@@ -100,7 +100,7 @@ bool MayNeedDeletedEra(const RecoveredGroup& state) {
 
 absl::StatusOr<std::uint64_t> MeasureWholeState(const MapPort& source, const MapSpace& space) {
   std::uint64_t bytes = 0;
-  const absl::Status status = ForEachRowOfState(source, space, [&bytes](const MapChange& change) {
+  absl::Status status = ForEachRowOfState(source, space, [&bytes](const MapChange& change) {
     bytes += change.key.size() + (change.value ? change.value->size() : 0);
     return absl::OkStatus();
   });

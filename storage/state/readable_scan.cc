@@ -116,7 +116,7 @@ absl::StatusOr<std::string> ReadableScan::FindEndOfDamage() const {
 }
 
 absl::StatusOr<bool> ReadableScan::IsReadable(const std::string& key) const {
-  const absl::Status status = reader_.Scan(key, key + '\0', KvLimit{1, 1}).status();
+  absl::Status status = reader_.Scan(key, key + '\0', KvLimit{1, 1}).status();
   if (status.ok() || absl::IsDataLoss(status)) return status.ok();
   return status;
 }

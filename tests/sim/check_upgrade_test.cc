@@ -46,7 +46,7 @@ TEST_F(ClusterVersionCheck, WatermarksAndRecoveriesNeedVersion7) {
   const auto send = [](Message message) {
     return Send{kB, LinkSession(1), {}, {kDefaultNamespace, std::move(message)}};
   };
-  AppendReply reply{};
+  AppendReply reply{Term(), AppendVerdict::kAccepted, Index(), Index(), EntryId()};
   reply.is_recovering = true;
   Heartbeat heartbeat;
   heartbeat.items.emplace_back().ends_recovery = true;

@@ -369,7 +369,7 @@ void Files() {
 
 int main(int count, char** arguments) {
   if (count != 2) return 64;
-  unit = std::atol(arguments[1]) * 1'000'000;
+  unit = std::strtol(arguments[1], nullptr, 10) * 1'000'000;
   Clocks();
   Timers();
   Files();

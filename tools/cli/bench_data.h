@@ -21,7 +21,7 @@ namespace quorate::cli {
 inline constexpr std::uint64_t kYcsbAReadPercent = 50;
 inline constexpr std::uint64_t kYcsbBReadPercent = 95;
 
-enum class KeyDistribution {
+enum class KeyDistribution : std::uint8_t {
   kUniform,
   kZipfian,
   kEachOnce,  // every key once, in scattered order; then the same order again
