@@ -14,7 +14,7 @@ namespace quorate {
 inline bool MayPass(int code) {
   constexpr std::array kMisconfigured = {EACCES, EPERM,  ENOENT, ENOTDIR,
                                          EISDIR, EEXIST, ELOOP,  ENAMETOOLONG};
-  return std::ranges::find(kMisconfigured, code) == kMisconfigured.end();
+  return !std::ranges::contains(kMisconfigured, code);
 }
 
 // FailedPrecondition if the error needs an operator. Otherwise ResourceExhausted for a full disk, or Internal; after both,

@@ -31,7 +31,7 @@ inline WriterList DecodeWriters(Decoder& decoder) {
 }
 
 inline bool Contains(const WriterList& writers, WriterId writer) {
-  return std::find(writers.begin(), writers.end(), writer) != writers.end();
+  return std::ranges::contains(writers, writer);
 }
 
 struct Coverage {

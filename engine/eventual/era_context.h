@@ -171,7 +171,7 @@ inline void Refuse(EraContext& context, RequestId request, EraRefusal refusal) {
 }
 
 inline bool MayWrite(const EraContext& context, OriginId origin) {
-  return std::find(context.writers.begin(), context.writers.end(), origin) != context.writers.end();
+  return std::ranges::contains(context.writers, origin);
 }
 
 }  // namespace quorate

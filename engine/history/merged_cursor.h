@@ -13,9 +13,6 @@
 
 namespace quorate::history {
 
-// Clang 14 rejects `<` between strings inside this template.
-inline bool IsBefore(std::string_view a, std::string_view b) { return a < b; }
-
 inline constexpr std::size_t kFirstPageRows = 4;
 
 template <class Source>
@@ -42,14 +39,14 @@ class MergedCursor {
 
  private:
   bool Settle() {
-    while (to_.empty() || IsBefore(from_, to_)) {
-      while (at_ < page_.rows.size() && IsBefore(page_.rows[at_].key, from_)) ++at_;
+    while (to_.empty() || from_ < to_) {
+      while (at_ < page_.rows.size() && page_.rows[at_].key < from_) ++at_;
       if (at_ == page_.rows.size() && page_.more && !Load()) return false;
       const MapRow* const stored = at_ < page_.rows.size() ? &page_.rows[at_] : nullptr;
       const std::optional<PendingRow> pending = source_.FirstPending(from_);
-      if (!pending || (stored != nullptr && IsBefore(stored->key, pending->key)))
+      if (!pending || (stored != nullptr && stored->key < pending->key))
         return stored != nullptr && Take(stored->key, stored->value);
-      if (!to_.empty() && !IsBefore(pending->key, to_)) return false;
+      if (!to_.empty() && pending->key >= to_) return false;
       if (pending->value) return Take(pending->key, *pending->value);
       from_.assign(pending->key).push_back('\0');
     }

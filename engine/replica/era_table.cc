@@ -127,7 +127,7 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
 }
 
 void EraTable::Touch(EraKey key) {
-  if (std::find(touched_.begin(), touched_.end(), key) == touched_.end()) touched_.push_back(key);
+  if (!std::ranges::contains(touched_, key)) touched_.push_back(key);
 }
 
 void EraTable::Finish(ReplicaContext& context, EraSlot& slot) {

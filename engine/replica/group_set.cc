@@ -64,10 +64,8 @@ void GroupSet::DropStores(StepContext& step, GroupId group) const {
 }
 
 void GroupSet::Touch(GroupId group) {
-  if (std::find(unfinished_.begin(), unfinished_.end(), group) == unfinished_.end())
-    unfinished_.push_back(group);
-  if (std::find(touched_.begin(), touched_.end(), group) == touched_.end())
-    touched_.push_back(group);
+  if (!std::ranges::contains(unfinished_, group)) unfinished_.push_back(group);
+  if (!std::ranges::contains(touched_, group)) touched_.push_back(group);
 }
 
 void GroupSet::FinishTouched(StepContext& step) {

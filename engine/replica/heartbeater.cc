@@ -152,7 +152,7 @@ void Heartbeater::SendHeartbeats(ReplicaContext& context) {
     if (link.session == LinkSession()) continue;
     Heartbeat heartbeat;
     for (const GroupId group : active_) {
-      if (!all && std::find(wanted.begin(), wanted.end(), group) == wanted.end()) continue;
+      if (!all && !std::ranges::contains(wanted, group)) continue;
       const Raft& raft = context.groups.at(group);
       const Progress* peer = raft.progress(link.node);
       if (peer == nullptr) continue;

@@ -26,8 +26,7 @@ class WriteTracker {
       if (const auto* append = std::get_if<AppendEntries>(&record)) count(append->entries);
       if (const auto* append = std::get_if<AppendOrigin>(&record)) count(append->entries);
       const GroupId group = GroupOf(record);
-      if (std::find(write.groups.begin(), write.groups.end(), group) == write.groups.end())
-        write.groups.push_back(group);
+      if (!std::ranges::contains(write.groups, group)) write.groups.push_back(group);
     }
     pending_.push_back(std::move(write));
   }

@@ -1,7 +1,7 @@
 #include "engine/request/fallback_log.h"
 
 #include <algorithm>
-#include <map>
+#include <ranges>
 #include <utility>
 
 namespace quorate {
@@ -11,21 +11,11 @@ LateLogId FallbackLogOf(const ReplicaView& view, const Raft& raft) {
   return {raft.group(), raft.mode().era, view.writer()};
 }
 
-// clang 14 cannot compile libstdc++ 12's `std::ranges::subrange`.
-struct LateLogRange {
-  using Iterator = std::map<LateLogId, LateLog>::const_iterator;
-  Iterator begin() const { return first; }
-  Iterator end() const { return last; }
-
-  Iterator first;
-  Iterator last;
-};
-
 // The logs of this era that the boots of this node have written, oldest first.
-LateLogRange OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
+auto OwnFallbackLogs(const LateLogs& late, const LateLogId& current) {
   const OriginId origin = current.origin.origin;
-  return {late.logs().lower_bound({current.group, current.era, origin}),
-          late.logs().upper_bound(current)};
+  return std::ranges::subrange(late.logs().lower_bound({current.group, current.era, origin}),
+                               late.logs().upper_bound(current));
 }
 
 }  // namespace
@@ -59,7 +49,7 @@ void FallbackLog::Follow(ReplicaContext& context, const Raft& raft) {
                                : OriginAt{pending->first.origin, pending->second.decided.seq};
   overlay_.DropTo(decided);
   if (last_unreadable_ <= decided) last_unreadable_ = {};
-  for (const auto& [id, own] : LateLogRange{pending, logs.end()}) {
+  for (const auto& [id, own] : std::ranges::subrange(pending, logs.end())) {
     if (own.pending() == 0 || overlay_.last() >= OriginAt{id.origin, own.log.durable()}) continue;
     const OriginSeq after =
         overlay_.last().origin == id.origin ? overlay_.last().seq : own.decided.seq;

@@ -32,7 +32,7 @@ std::vector<HealthCheck> ChecksOfReadyz(const NodeContext& node) {
 }
 
 bool HasParameter(std::string_view query, const std::string& start) {
-  return ("&" + std::string(query) + "&").find("&" + start) != std::string::npos;
+  return ("&" + std::string(query) + "&").contains("&" + start);
 }
 
 }  // namespace

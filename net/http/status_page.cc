@@ -208,8 +208,7 @@ std::string NamespaceSection(const NodeContext& node, const StatusView& view) {
   std::vector<NamespaceRow> rows;
   for (const auto& [group, name] : namespaces) {
     const std::optional<GroupDetails> raft = node.view.DetailsOf(group);
-    if (raft && name.find(wanted) != std::string::npos)
-      rows.push_back(RowOf(node, group, *raft, name));
+    if (raft && name.contains(wanted)) rows.push_back(RowOf(node, group, *raft, name));
   }
   std::sort(rows.begin(), rows.end(), [](const NamespaceRow& a, const NamespaceRow& b) {
     return a.urgency != b.urgency ? a.urgency < b.urgency : a.name < b.name;

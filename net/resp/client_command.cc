@@ -41,8 +41,7 @@ struct Filter {
 
   bool Matches(const Session& one) const {
     const std::string name = one.state().user == nullptr ? "default" : one.state().user->name;
-    return !is_of_none &&
-           (ids.empty() || std::find(ids.begin(), ids.end(), one.id().value()) != ids.end()) &&
+    return !is_of_none && (ids.empty() || std::ranges::contains(ids, one.id().value())) &&
            one.address() == address.value_or(one.address()) && name == user.value_or(name);
   }
 };

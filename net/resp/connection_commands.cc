@@ -129,7 +129,7 @@ bool LogInByName(Session& call, std::string_view name, std::string_view password
   const bool is_first = state.user == nullptr && !state.login_namespace &&
                         call.port().kind == RespPort::Kind::kClient &&
                         call.connection().scope().group == kDefaultNamespace;
-  state.has_failed_login |= is_first && name.find('@') != std::string_view::npos;
+  state.has_failed_login |= is_first && name.contains('@');
   return false;
 }
 

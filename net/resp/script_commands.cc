@@ -76,7 +76,7 @@ struct Shebang {
 // A first line such as "#!lua flags=no-writes". The other flags concern features that a node does not have.
 Shebang ParseShebang(std::string_view source) {
   if (!source.starts_with("#!")) return {};
-  if (source.find('\n') == std::string_view::npos) return {.error = "ERR Invalid script shebang"};
+  if (!source.contains('\n')) return {.error = "ERR Invalid script shebang"};
   const std::string line(source.substr(0, std::min<std::size_t>(source.find('\n'), 1024)));
   const std::vector<std::string> parts =
       absl::StrSplit(line, absl::ByAnyChar(" \r"), absl::SkipEmpty());

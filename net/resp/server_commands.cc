@@ -60,7 +60,7 @@ void WriteArgument(std::string_view argument, ValueWriter& out) {
 }
 
 const char* SectionOf(const CommandInfo& info) {
-  if (std::string_view(info.name).find('.') != std::string_view::npos) return "quorate";
+  if (std::string_view(info.name).contains('.')) return "quorate";
   if (info.access == Access::kAdmin) return "server";
   if (const char* const group = CollectionGroupOf(info)) return group;
   return info.keys.first == 0 ? "connection" : "string";

@@ -44,10 +44,10 @@ constexpr Family kUnsupportedFamilies[] = {
 
 std::string UnsupportedText(std::string_view command) {
   constexpr std::size_t kMaxCommandBytes = 32;
-  if (command.size() > kMaxCommandBytes || command.find(' ') != std::string_view::npos) return "";
+  if (command.size() > kMaxCommandBytes || command.contains(' ')) return "";
   const std::string word = absl::StrCat(" ", absl::AsciiStrToLower(std::string(command)), " ");
   for (const Family& family : kUnsupportedFamilies) {
-    if (family.commands.find(word) != std::string_view::npos)
+    if (family.commands.contains(word))
       return absl::StrCat(": Quorate stores strings, hashes and sets; ", family.name,
                           " are not supported");
   }

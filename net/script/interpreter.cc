@@ -37,9 +37,8 @@ void PushStringList(lua_State* lua, std::span<const std::string_view> strings) {
 }
 
 bool IsNestingError(std::string_view message) {
-  return message.ends_with("stack overflow") ||
-         message.find("excessive nesting") != std::string_view::npos ||
-         message.find("too many nested data structures") != std::string_view::npos;
+  return message.ends_with("stack overflow") || message.contains("excessive nesting") ||
+         message.contains("too many nested data structures");
 }
 
 // The message handler: turns an error into the text of the reply. Upvalue: the script's name.

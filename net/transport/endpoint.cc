@@ -17,7 +17,7 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
   const std::string_view port = text.substr(colon + 1);
   if (host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
+  } else if (host.contains(':')) {
     return wrong("; put an IPv6 address in brackets, as in [::1]:7001");
   }
   Endpoint endpoint{std::string(host), 0};
@@ -28,7 +28,7 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
 }
 
 std::string Render(const Endpoint& endpoint) {
-  const bool is_v6 = endpoint.host.find(':') != std::string::npos;
+  const bool is_v6 = endpoint.host.contains(':');
   return absl::StrCat(is_v6 ? "[" : "", endpoint.host, is_v6 ? "]:" : ":", endpoint.port);
 }
 

@@ -78,8 +78,7 @@ std::uint64_t ReadMemoryLimit() {
   for (std::string line; std::getline(groups, line);) {
     const bool is_version2 = line.starts_with("0::");
     const std::size_t slash = line.find('/');
-    if (slash == std::string::npos || (!is_version2 && line.find(":memory:") == std::string::npos))
-      continue;
+    if (slash == std::string::npos || (!is_version2 && !line.contains(":memory:"))) continue;
     for (std::string path = line.substr(slash);; path.resize(path.rfind('/'))) {
       std::ifstream file(is_version2 ? "/sys/fs/cgroup" + path + "/memory.max"
                                      : "/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes");

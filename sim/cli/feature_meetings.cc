@@ -59,7 +59,7 @@ std::string FeatureOfOperation(const std::string& counter) {
 }
 
 std::string FeatureOfMark(const std::string& mark) {
-  const bool listed = std::ranges::find(kFeatureMarks, mark) != kFeatureMarks.end();
+  const bool listed = std::ranges::contains(kFeatureMarks, mark);
   return listed || mark.starts_with("burst.") ? mark : "";
 }
 

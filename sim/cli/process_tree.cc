@@ -77,7 +77,7 @@ bool IsGoOrStatic(const std::string& path) {
   if (head[0].e_shstrndx >= sections.size()) return false;
   const Elf64_Shdr& names = sections[head[0].e_shstrndx];
   const std::vector<char> text = ReadElfTable<char>(file, names.sh_offset, names.sh_size);
-  return std::string_view(text.data(), text.size()).find(".go.buildinfo") != std::string_view::npos;
+  return std::string_view(text.data(), text.size()).contains(".go.buildinfo");
 }
 
 }  // namespace
@@ -143,7 +143,7 @@ void ProcessTree::AddClockOf(pid_t process, Look& look) {
   if (known.path != path) known = {path, IsGoOrStatic(link)};
   if (look.is_idle && !known.bypasses_library && !std::exchange(known.is_mapping_known, true)) {
     const std::string mappings = ReadProcFile(Cat("/proc/", process, "/maps"));
-    known.bypasses_library = mappings.find(mapping_) == std::string::npos;
+    known.bypasses_library = !mappings.contains(mapping_);
   }
   look.has_real_clock |= known.bypasses_library;
 }

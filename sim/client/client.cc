@@ -126,7 +126,7 @@ NodeId Client::PickNearNode() {
 
 NodeId Client::MemberFor(GroupId group, NodeId node) const {
   const std::vector<NodeId>& nodes = context_.directory.nodes();
-  if (std::ranges::find(nodes, node) == nodes.end()) node = nodes.front();
+  if (!std::ranges::contains(nodes, node)) node = nodes.front();
   return is_serving() ? context_.directory.MemberFor(group, node) : node;
 }
 

@@ -80,7 +80,7 @@ NodeId Directory::MemberFor(GroupId group, NodeId node) const {
     found = members_.find(kSystemGroup);  // a new group starts with those
   if (found == members_.end() || found->second.empty()) return node;
   const std::vector<NodeId>& members = found->second;
-  if (std::ranges::find(members, node) != members.end()) return node;
+  if (std::ranges::contains(members, node)) return node;
   return members[node.value() % members.size()];
 }
 

@@ -17,10 +17,6 @@ std::string_view Stripped(std::string_view line) {
   return line.substr(0, line.find_last_not_of(" \t") + 1);
 }
 
-bool Mentions(std::string_view line, std::string_view text) {
-  return line.find(text) != std::string_view::npos;
-}
-
 // Those that have text.
 std::vector<std::string> PlainLinesOf(std::string_view output) {
   std::vector<std::string> lines(1);
@@ -53,7 +49,7 @@ bool NamesAnError(std::string_view line) {
 // Its summary is cut to the terminal's width, and the lines that start with "E" are not.
 std::string PytestError(OutputLines lines) {
   const OutputLines summary = FromFirst(lines, [](std::string_view line) {
-    return (line.starts_with("FAILED ") || line.starts_with("ERROR ")) && Mentions(line, ".py");
+    return (line.starts_with("FAILED ") || line.starts_with("ERROR ")) && line.contains(".py");
   });
   const OutputLines error =
       FromFirst(lines, [](std::string_view line) { return line.starts_with("E   "); });
@@ -79,7 +75,7 @@ std::string JestError(OutputLines lines) {
   std::vector<std::string> message;
   for (const std::string& indented : failure.subspan(1)) {
     const std::string_view line = Stripped(indented);
-    const bool is_source = (line[0] == '>' || LeadingNumber(line) > 0) && Mentions(line, " |");
+    const bool is_source = (line[0] == '>' || LeadingNumber(line) > 0) && line.contains(" |");
     if (is_source || line.starts_with("at ") || message.size() == kMaxMessageLines) break;
     message.emplace_back(line.substr(0, line.find(" // ")));
   }
@@ -94,13 +90,13 @@ std::string RuntimeError(OutputLines lines) {
     TakePrefix(line, "PHP ");
     return line.starts_with("Fatal error: ") || line.starts_with("Parse error: ") ||
            line.starts_with("panic: ") ||
-           (Mentions(line, ":in ") && line.ends_with(')') && line[0] != '\t');
+           (line.contains(":in ") && line.ends_with(')') && line[0] != '\t');
   });
   if (!found.empty()) return found[0];
   // `go test`, PHPUnit and Rust have the message on the next line.
   found = FromFirst(lines, [](std::string_view line) {
-    return line.starts_with("--- FAIL: ") || (line.starts_with("1) ") && Mentions(line, "::")) ||
-           (line.starts_with("thread '") && Mentions(line, " panicked at "));
+    return line.starts_with("--- FAIL: ") || (line.starts_with("1) ") && line.contains("::")) ||
+           (line.starts_with("thread '") && line.contains(" panicked at "));
   });
   if (found.empty()) return "";
   const bool is_whole = found.size() == 1 || found[1].starts_with("note: ");

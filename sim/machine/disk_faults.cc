@@ -19,7 +19,7 @@ bool RestoresOldMap(const ScheduleEntry& entry) {
 bool IsOnlyVoter(const Shared& shared, NodeId node) {
   return std::ranges::any_of(shared.members.groups(), [&](GroupId group) {
     const std::vector<NodeSet> sets = shared.members.VoterSets(group);
-    return std::ranges::find(sets, NodeSet{node}) != sets.end();
+    return std::ranges::contains(sets, NodeSet{node});
   });
 }
 

@@ -20,8 +20,7 @@ bool CallCouldWrite(const ProgramStep& call, const LoggedValue& value) {
   const std::int64_t slack_ns = call.reply.starts_with("info") ? Seconds(10).ns : 0;
   const bool is_pending = call.reply.empty() || value.at_ns <= call.ended_ns + slack_ns;
   return call.node == value.node.value() && is_pending &&
-         ((name == "txn" &&
-           (value.value || call.arguments[1].find("elete") != std::string::npos)) ||
+         ((name == "txn" && (value.value || call.arguments[1].contains("elete"))) ||
           (value.value ? puts : deletes));
 }
 

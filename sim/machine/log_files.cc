@@ -71,7 +71,7 @@ void LogFiles::Complete(std::uint64_t count) {
 }
 
 bool LogFiles::has_mirror_operation_in_flight() const {
-  return std::ranges::find(in_flight_, Set::kMirror) != in_flight_.end();
+  return std::ranges::contains(in_flight_, Set::kMirror);
 }
 
 void LogFiles::WriteBack() {

@@ -76,7 +76,7 @@ bool IsUsedLater(const CommandSequence& sequence, const ArrivedCommand& writer,
   for (const ArrivedCommand* const command : later.first(std::min(later.size(), kSoon))) {
     if (command->parts == writer.parts) return false;
     for (const CommandWords& part : command->parts) {
-      if (part[0].find("EXPIRE") != std::string::npos || part[0].starts_with("INCR")) continue;
+      if (part[0].contains("EXPIRE") || part[0].starts_with("INCR")) continue;
       for (std::size_t i = IsScript(part[0]) ? 3 : 1; i < part.size(); ++i) {
         if (HasNumber(part[i], number)) return true;
       }
@@ -322,9 +322,7 @@ std::optional<Hazard> FindLostTtl(const ProgramLog& log,
   }
   for (const auto& [key, loss] : open) {
     const ArrivedCommand& writer = *log.WriterOf(log.values[loss.first]);
-    const auto moves_on = [](const ArrivedCommand* next) {
-      return next->name.find("EXPIRE") == std::string::npos;
-    };
+    const auto moves_on = [](const ArrivedCommand* next) { return !next->name.contains("EXPIRE"); };
     if (end == ClientsEnd::kExited ||
         std::ranges::any_of(After(sequences[writer.program], writer), moves_on))
       losses.insert(loss);

@@ -47,7 +47,7 @@ bool CouldHaveWritten(const ArrivedCommand& command, const LoggedValue& value) {
     if (!MayWrite(part) || !command.Names(value.key.second)) return false;
     const bool deletes = name == "DEL" || name == "UNLINK" || name == "GETDEL";
     const bool does_either = name.starts_with("RENAME") || name == "GETEX" || name == "HDEL" ||
-                             name == "SREM" || name.find("EXPIRE") != std::string::npos;
+                             name == "SREM" || name.contains("EXPIRE");
     return does_either || deletes == !value.value;
   });
 }

@@ -157,7 +157,7 @@ std::vector<std::string> SegmentBackend::KeysAt(std::uint64_t salt) const {
     const std::size_t from = damage->at + 1 - std::min(damage->at + 1, value.size());
     const std::string_view around =
         file.substr(from, damage->at - from + damage->size + value.size() - 1);
-    if (!IsLogMetadataKey(key) && around.find(value) != std::string_view::npos) keys.push_back(key);
+    if (!IsLogMetadataKey(key) && around.contains(value)) keys.push_back(key);
   }
   return keys;
 }

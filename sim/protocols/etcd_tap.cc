@@ -87,9 +87,7 @@ std::string DecodedJson(std::string_view whole, std::string_view path) {
                  json.substr(revision, json.find_first_of(",}", revision) - revision));
   for (const char* const name : {"key", "value", "range_end", "rangeEnd"})
     DecodeJsonField(json, name);
-  if (path.find("/lock/") != std::string_view::npos ||
-      path.find("/election/") != std::string_view::npos)
-    DecodeJsonField(json, "name");
+  if (path.contains("/lock/") || path.contains("/election/")) DecodeJsonField(json, "name");
   return json;
 }
 
@@ -205,7 +203,7 @@ class GrpcTap final : public EtcdTap {
                  TakeText(stream.received, ResponseOf(*stream.method))) {
         Message& message = out.emplace_back(Message{.method = stream.name, .text = "ok " + *text});
         if (stream.name.starts_with("Lease.")) message.lease_ttl_ns = LeaseTtlIn(*text);
-        if (stream.unanswered.empty() || text->find(" events {") != std::string::npos) continue;
+        if (stream.unanswered.empty() || text->contains(" events {")) continue;
         message.request = stream.unanswered.front();
         stream.unanswered.pop_front();
       }
@@ -287,7 +285,7 @@ class GatewayTap final : public EtcdTap {
     const std::string_view json = bytes.substr(std::min(body, bytes.size()));
     Message message{.method = path_, .text = outcome + TextOf(json)};
     if (is_response) message.request = responses_++;
-    if (path_.find("/lease/") != std::string::npos) message.lease_ttl_ns = LeaseTtlIn(json);
+    if (path_.contains("/lease/")) message.lease_ttl_ns = LeaseTtlIn(json);
     return {message};
   }
 

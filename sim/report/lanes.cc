@@ -58,7 +58,7 @@ class LaneBuilder {
     std::string_view entry = content;
     const std::string group(TakeWord(entry));
     if (!entry.starts_with("entry ")) return;
-    for (std::string_view rest = entry; rest.find(kField) != std::string_view::npos;) {
+    for (std::string_view rest = entry; rest.contains(kField);) {
       rest.remove_prefix(rest.find(kField) + kField.size());
       const auto lane = open_.find(Key(rest.substr(0, rest.find_first_of(" ])")), group));
       if (lane != open_.end() && seen_.emplace(lane->second, entry).second)

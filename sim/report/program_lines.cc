@@ -140,7 +140,7 @@ class ProgramLineReader {
     const std::size_t at = change.after.find(" era ");
     if (at == std::string::npos) return;
     const std::pair now(LeadingNumber(change.after.substr(at + 5)),
-                        change.after.find(" mode eventual") != std::string::npos);
+                        change.after.contains(" mode eventual"));
     auto& known = modes_[change.group];
     if (now <= known || std::exchange(known, now).second == now.second) return;
     Add(ProgramLine::Kind::kNews, "",
@@ -230,9 +230,7 @@ class ProgramLineReader {
       LeaseIn(line.result).holder = line.client;
     if (!line.result.starts_with("ok")) line.kind = ProgramLine::Kind::kTrouble;
     // A lease that has expired has none.
-    const auto has_ttl = [](const ProgramLine& one) {
-      return one.result.find("TTL") != std::string::npos;
-    };
+    const auto has_ttl = [](const ProgramLine& one) { return one.result.contains("TTL"); };
     if (line.what.starts_with("SIM.SLEEP ")) {
       program.sleeps.push_back(lines_.size());
     } else if (!line.what.starts_with("Lease.LeaseKeepAlive ") &&

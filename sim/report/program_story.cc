@@ -65,8 +65,7 @@ std::string_view ProgramOfLine(const ProgramLine& line) {
 
 bool HasNamedKey(const ProgramLine& line, const Timeline& timeline) {
   return std::ranges::any_of(timeline.keys, [&](const KeyHistory& key) {
-    return key.is_named && (line.what.find(key.key) != std::string::npos ||
-                            line.result.find(key.key) != std::string::npos);
+    return key.is_named && (line.what.contains(key.key) || line.result.contains(key.key));
   });
 }
 
@@ -287,6 +286,7 @@ std::string RenderKey(const KeyHistory& key, const GroupNames& names, std::size_
   const std::string name = Cat(key.key, " in ", names.Long(key.group));
   if (key.values.empty()) return Cat("\nNo write of ", name, " took effect.\n");
   std::vector<std::size_t> distances;
+  distances.reserve(key.values.size());
   for (const KeyValue& value : key.values)
     distances.push_back(value.is_notable ? 0 : &value == &key.values.back() ? 1 : kFarAway);
   const std::vector<std::size_t> chosen = Nearest(std::move(distances), max_rows);

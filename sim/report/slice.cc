@@ -27,9 +27,9 @@ struct Subjects {
 
 Subjects SubjectsOf(const Violation& violation) {
   Subjects subjects;
-  subjects.has_clock = violation.what.find("cluster time") != std::string::npos;
+  subjects.has_clock = violation.what.contains("cluster time");
   const std::vector<std::string> groups = GroupNames::MentionedIn(violation.what);
-  if (violation.what.find(" of the system group") != std::string::npos) subjects.group = "sys";
+  if (violation.what.contains(" of the system group")) subjects.group = "sys";
   if (!groups.empty()) subjects.group = groups[0];
   std::string spaced = Printable(violation.what);
   std::replace_if(
@@ -49,10 +49,6 @@ Subjects SubjectsOf(const Violation& violation) {
     previous = word;
   }
   return subjects;
-}
-
-bool Has(std::string_view text, std::string_view part) {
-  return text.find(part) != std::string_view::npos;
 }
 
 // How much a fact says about the course of a run, from 0 to 100.
@@ -79,11 +75,11 @@ int WeightOf(const Fact& fact) {
       {"durable ", 15},     {"applied ", 25},       {"CommitNotice", 15}, {" have=", 15},
       {"DigestReport", 15}, {"time floor", 15}};
   if (fact.kind == Fact::Kind::kMark) return 55;
-  if (fact.kind == Fact::Kind::kClient) return Has(fact.text, " begins ") ? 20 : 45;
+  if (fact.kind == Fact::Kind::kClient) return fact.text.contains(" begins ") ? 20 : 45;
   if (fact.kind == Fact::Kind::kLoss) return 25;
-  if (Has(fact.text, "RepairReply")) return Has(fact.text, "damaged") ? 100 : 55;
+  if (fact.text.contains("RepairReply")) return fact.text.contains("damaged") ? 100 : 55;
   for (const Rule& rule : kRules) {
-    if (Has(fact.text, rule.part)) return rule.weight;
+    if (fact.text.contains(rule.part)) return rule.weight;
   }
   return fact.kind == Fact::Kind::kNote ? 45 : 30;
 }
@@ -170,7 +166,7 @@ class Slicer {
         last_states_(timeline.last_states),
         subjects_(SubjectsOf(violation)),
         first_fault_(FirstFaultStep(steps_)),
-        is_deadline_(Has(violation.what, " in time") || Has(violation.what, " caught up")),
+        is_deadline_(violation.what.contains(" in time") || violation.what.contains(" caught up")),
         is_stuck_(is_deadline_ || violation.id.starts_with("LIVE-")) {
     for (std::size_t i = steps_.size(); i-- > 0 && steps_[i].event >= violation.event;) {
       if (steps_[i].event == violation.event && !violating_ && !is_deadline_) violating_ = i;
@@ -182,7 +178,7 @@ class Slicer {
     }
     for (const ClientSpan& operation : timeline.operations) {
       const bool ends_there = anchor_ && operation.end_event == steps_[*anchor_].event;
-      if (!ends_there || !Has(violation.what, operation.request)) continue;
+      if (!ends_there || !violation.what.contains(operation.request)) continue;
       if (subjects_.group.empty()) subjects_.group = operation.group;
       subjects_.nodes.insert(operation.node);
     }
@@ -242,7 +238,7 @@ class Slicer {
       const auto is_named = [&](const std::string& note) {
         return std::any_of(
             subjects_.operations.begin(), subjects_.operations.end(),
-            [&](const std::string& operation) { return Has(note, " ends " + operation); });
+            [&](const std::string& operation) { return note.contains(" ends " + operation); });
       };
       const bool named = std::any_of(steps_[i].notes.begin(), steps_[i].notes.end(), is_named);
       if (named && !last_named) {
@@ -255,7 +251,7 @@ class Slicer {
       if (!named && (candidates_.size() >= kMaxCandidates || is_stale)) continue;
       std::vector<Fact> facts = is_stuck_ ? FactsOfStuckStep(steps_[i]) : FactsOf(steps_[i]);
       for (Fact& fact : facts)
-        fact.is_routine &= !(subjects_.has_clock && Has(fact.text, "ClockNotice"));
+        fact.is_routine &= !(subjects_.has_clock && fact.text.contains("ClockNotice"));
       // Ignoring the message that a violating step receives may be the very mistake.
       if (i == violating_ || !AreAllRoutine(facts))
         candidates_.push_back({i, std::move(facts), named});
@@ -300,7 +296,7 @@ class Slicer {
 
   bool SendsToSubject(const TraceStep& step) const {
     return std::any_of(step.effects.begin(), step.effects.end(), [&](std::string_view effect) {
-      return TakePrefix(effect, "Send to=") && !Has(effect, "Heartbeat") &&
+      return TakePrefix(effect, "Send to=") && !effect.contains("Heartbeat") &&
              subjects_.nodes.contains(static_cast<std::uint32_t>(LeadingNumber(effect)));
     });
   }

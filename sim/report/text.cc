@@ -38,16 +38,14 @@ std::optional<Mention> MentionAt(std::string_view text, std::size_t at) {
     if (number != kSystemNumber) label = Cat("g", number);
     rest.remove_prefix(number.size());
   }
-  if (!rest.empty() && std::string_view(" :,;])}\n").find(rest[0]) == std::string_view::npos)
-    return std::nullopt;
+  if (!rest.empty() && !std::string_view(" :,;])}\n").contains(rest[0])) return std::nullopt;
   return Mention{at, text.size() - rest.size(), std::move(label)};
 }
 
 std::vector<Mention> MentionsIn(std::string_view text) {
   std::vector<Mention> mentions;
   for (std::size_t at = 0; at < text.size();) {
-    const bool starts_word =
-        at == 0 || std::string_view(" [({\n").find(text[at - 1]) != std::string_view::npos;
+    const bool starts_word = at == 0 || std::string_view(" [({\n").contains(text[at - 1]);
     if (text[at] == '"' || (text[at] == '\'' && starts_word)) {
       at = EndOfQuote(text, at);
       continue;
@@ -195,7 +193,7 @@ std::vector<std::pair<std::string, std::string>> FieldsOfObject(std::string_view
       if (is_key)
         is_user_text = text == "key" || text == "value" || text == "expected" || text == "from";
     } else if (!fields.empty() && !expects_key &&
-               (depth > 2 || std::string_view("{}[]:").find(c) == std::string_view::npos)) {
+               (depth > 2 || !std::string_view("{}[]:").contains(c))) {
       fields.back().second += c;
     }
     if ((c == '}' || c == ']') && depth > 0) --depth;

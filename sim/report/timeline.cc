@@ -425,7 +425,7 @@ std::string TimelineReader::AddScheduledFault(std::string_view rest) {
   for (const auto& [key, value] : FieldsOfObject(rest)) action = key == "do" ? value : action;
   std::string text = DescribeEntry(rest);
   text.erase(0, text.find(Cat(": ", action)) + 2);
-  if (text.find(" $leader") != std::string::npos) text += Cat(" (", who, ")");
+  if (text.contains(" $leader")) text += Cat(" (", who, ")");
   if (action == HealAction::kTraits.name) EndFaults(FaultSpan::EndedBy::kHeal, 0);
   const ActionTraits& traits = TraitsOfFault("scheduled." + action);
   const FaultSpan::Kind kind = SpanKindOf(traits.fault_class);

@@ -12,7 +12,7 @@ MemberWriter WriteSettings(const RunConfig& config, std::string_view group, Memb
     const PerRun* const target = std::get_if<PerRun>(&field.target);
     if (target == nullptr || !target->get || !field.path.starts_with(group)) continue;
     const std::string key = field.path.substr(group.size());
-    if (key.find('.') != std::string::npos) continue;
+    if (key.contains('.')) continue;
     const std::int64_t value = target->get(config);
     std::string text = field.unit == Unit::kWord ? "" : Render(field.unit, value);
     for (const auto& [word, number] : field.words) {

@@ -19,7 +19,7 @@ bool IsAboutProgress(std::string_view id) {
 // The words of a finding, without numbers, node names, or the operation that it quotes. The system group stays distinct.
 std::string WordsOf(std::string_view finding) {
   constexpr std::string_view kSystemGroup = "4294967295";
-  std::string words = finding.find(kSystemGroup) == std::string_view::npos ? "" : "system:";
+  std::string words = finding.contains(kSystemGroup) ? "system:" : "";
   while (!finding.empty()) {
     const std::string_view word = finding.substr(0, finding.find(' '));
     finding.remove_prefix(std::min(word.size() + 1, finding.size()));
@@ -39,7 +39,7 @@ std::string FixedWordsOf(std::string_view message) {
     if (c == '"' || (c == '\'' && (word.empty() || word == "b"))) {
       at = std::min(message.find(c, at + 1), message.size());
       word.clear();
-    } else if (std::string_view(" ,;=([{}])").find(c) != std::string_view::npos) {
+    } else if (std::string_view(" ,;=([{}])").contains(c)) {
       if (word.find_first_of("0123456789") == std::string::npos) words.insert(word);
       word.clear();
       if (c == '(' || c == '[' || c == '{') ++depth;
@@ -63,7 +63,7 @@ std::vector<std::string> SourceLinesIn(std::string_view text) {
   while (!text.empty()) {
     const std::string_view line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(line.size() + 1, text.size()));
-    const auto has = [&](const char* part) { return line.find(part) != std::string_view::npos; };
+    const auto has = [&](const char* part) { return line.contains(part); };
     if (std::ranges::any_of(kLibraries, has)) continue;
     for (const std::string_view file : kFiles) {
       std::string_view rest = line.substr(std::min(line.rfind(file), line.size()));

@@ -24,7 +24,7 @@ std::vector<NamedCompression> SupportedCompressions() {
                                          {"snappy", rocksdb::kSnappyCompression}};
   const std::vector<rocksdb::CompressionType> linked = rocksdb::GetSupportedCompressions();
   std::erase_if(known, [&linked](const NamedCompression& one) {
-    return std::find(linked.begin(), linked.end(), one.type) == linked.end();
+    return !std::ranges::contains(linked, one.type);
   });
   return known;
 }

@@ -256,8 +256,7 @@ absl::Status RocksScrubber::CheckTable(rocksdb::Env& env, const std::string& nam
   // A compaction may have deleted the file since the pass began.
   std::vector<rocksdb::LiveFileMetaData> live;
   db_.GetLiveFilesMetaData(&live);
-  if (std::ranges::find(live, name, &rocksdb::LiveFileMetaData::name) == live.end())
-    return absl::OkStatus();
+  if (!std::ranges::contains(live, name, &rocksdb::LiveFileMetaData::name)) return absl::OkStatus();
   // A damaged footer can name a format or checksum type that does not exist.
   if (!status.IsIOError() && !status.IsAborted() && !status.IsCorruption())
     status = rocksdb::Status::Corruption(status.ToString());

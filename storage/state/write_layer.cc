@@ -41,7 +41,7 @@ SortKey SortKeyOf(std::string_view bytes) {
   std::copy_n(bytes.begin(), std::min(bytes.size(), sizeof numbers),
               reinterpret_cast<char*>(numbers.data()));
   if (std::endian::native == std::endian::little) {
-    for (std::uint64_t& number : numbers) number = __builtin_bswap64(number);
+    for (std::uint64_t& number : numbers) number = std::byteswap(number);
   }
   return numbers;
 }

@@ -34,8 +34,7 @@ SourceOptions TakeSourceOptions(Args& args) {
                        .authority = args.Value("--from-cacert", "")};
   if (files.certificate.empty() != files.key.empty())
     throw Usage("--from-cert and --from-key must be given together");
-  if (from.find("https://") != std::string::npos || !files.certificate.empty() ||
-      !files.authority.empty()) {
+  if (from.contains("https://") || !files.certificate.empty() || !files.authority.empty()) {
     const absl::StatusOr<TlsPtr> tls = TlsContext::OfClient(files);
     if (!tls.ok()) throw Usage(std::string(tls.status().message()));
     options.as.tls = *tls;
