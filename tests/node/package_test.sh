@@ -29,6 +29,7 @@ start() {
   node=$!
   for _ in $(seq 100); do quorate get a --at 127.0.0.1:17921 >/dev/null 2>&1 && break; [ $? -ne 1 ] || break; sleep 0.1; done
 }
+: >/etc/ld.so.conf; ldconfig # like a machine without the libraries of the compiler
 dpkg -i /quorate.deb >/dev/null
 say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
 [ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]

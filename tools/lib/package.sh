@@ -24,6 +24,10 @@ make_package() {
     install -D -m 644 "/usr/share/doc/$linked/copyright" "$stage/usr/share/doc/quorate/licenses/${linked%-dev}"
     built_using="${built_using:+$built_using, }$(dpkg-query -W -f '${source:Package} (= ${source:Version})' "$linked")"
   done
+  # No dependency can supply a libstdc++ that is newer than Debian's. It is not linked statically, because RocksDB and protobuf
+  # would then load a second one.
+  runtime=$(realpath "$("${CXX:-g++}" -print-file-name=libstdc++.so.6)")
+  dpkg-query -S "$runtime" >/dev/null 2>&1 || install -s -D -m 644 "$runtime" "$stage$private_libraries/libstdc++.so.6"
   echo /etc/quorate/node.json >"$stage/DEBIAN/conffiles"
   version=$(meson introspect --projectinfo "$root/build-package" | python3 -c 'import json, sys; print(json.load(sys.stdin)["version"])')
   # The libraries that the programs were linked with, in the versions that they need.
