@@ -20,8 +20,12 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
-      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: tools/ci/install_toolchain.sh
       - uses: actions/cache@v4
         with:
           path: ~/.cache # ccache and the results of clang-tidy
@@ -46,16 +50,14 @@ jobs:
                simulations-soak, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak, sanitizers-soak,
                nodes-tsan-soak, models-soak, non-unity, mutants-soak]
     steps:
-      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - if: startsWith(matrix.part, 'kubernetes')
-        run: apt-get install -qq -y bzip2
-      - if: startsWith(matrix.part, 'kubernetes')
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
+      - run: tools/ci/install_toolchain.sh
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           tools/dev test --full ${{ matrix.part }}

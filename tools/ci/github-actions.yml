@@ -16,6 +16,7 @@ on:
 env:
   SHARDS: "4" # must match the matrix below
   QUORATE_SIM: build/sim/quorate-sim
+  LD_LIBRARY_PATH: build/sim # the program needs the libstdc++ of GCC 16, which is copied there
 
 jobs:
   build:
@@ -26,8 +27,12 @@ jobs:
       seeds: ${{ steps.plan.outputs.seeds }}
       scenarios: ${{ steps.plan.outputs.scenarios }}
     steps:
-      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+      - run: tools/ci/install_toolchain.sh
       - name: Plan
         id: plan
         env:
@@ -49,10 +54,13 @@ jobs:
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           tools/dev build sim/quorate-sim
+          cp "$(g++ -print-file-name=libstdc++.so.6)" build/sim/
       - uses: actions/upload-artifact@v4
         with:
           name: program
-          path: build/sim/quorate-sim
+          path: |
+            build/sim/quorate-sim
+            build/sim/libstdc++.so.6
 
   shard:
     needs: build
