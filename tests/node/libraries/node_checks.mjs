@@ -3,13 +3,17 @@
 // DIRECTORY holds node_modules.
 import assert from 'node:assert/strict';
 import {once} from 'node:events';
-import {createRequire} from 'node:module';
+import {createRequire, registerHooks} from 'node:module';
 import {setTimeout as sleep} from 'node:timers/promises';
+import {pathToFileURL} from 'node:url';
 import {isDeepStrictEqual} from 'node:util';
 
 const [directory, check, mode, ...urls] = process.argv.slice(2);
 const require = createRequire(directory + '/');
 const express = require('express');
+// Lets `import()` find the packages that are ES modules only in DIRECTORY too.
+const parentURL = pathToFileURL(directory + '/').href;
+registerHooks({resolve: (name, context, next) => next(name, context.parentURL === import.meta.url ? {...context, parentURL} : context)});
 
 const ioredisClients = () => urls.map(url => new (require('ioredis'))(url));
 const nodeRedisClients = () => Promise.all(urls.map(url => require('redis').createClient({url}).connect()));
@@ -185,7 +189,7 @@ const checks = {
 
   async express_session() {
     const session = require('express-session');
-    const {RedisStore} = require('connect-redis');
+    const {RedisStore} = await import('connect-redis');
     const clients = await nodeRedisClients();
     const stores = clients.map(client => new RedisStore({client}));
     const servers = await Promise.all(stores.map(store => listen(express()
@@ -213,7 +217,7 @@ const checks = {
   // Node 3 serves ten users while it is partitioned for longer than their sessions' TTL, and then returns.
   async express_session_outage() {
     const session = require('express-session');
-    const {RedisStore} = require('connect-redis');
+    const {RedisStore} = await import('connect-redis');
     const clients = await nodeRedisClients();
     const [one, , three] = clients;
     const retry = async (client, ...command) => {
@@ -264,14 +268,14 @@ const checks = {
     for (const namespace of ['cache', undefined]) {
       const [first, second, third] = urls.map(url => {
         const store = new KeyvRedis(url, {throwOnErrors: true, noNamespaceAffectsAll: true});
-        const keyv = new Keyv({store, namespace, useKeyPrefix: false, throwOnErrors: true});
+        const keyv = new Keyv({store, namespace, throwOnErrors: true});
         return keyv.on('error', error => assert.fail(error));
       });
       assert.equal(await first.set('user', {name: 'ann'}, 600000), true);
       await first.setMany([{key: 'a', value: 1, ttl: 600000}, {key: 'b', value: 2}]);
       await settle(() => second.get(['user', 'a', 'b', 'c']), [{name: 'ann'}, 1, 2, undefined]);
       assert.deepEqual(await second.hasMany(['a', 'c']), [true, false]);
-      assert.equal(await second.deleteMany(['a', 'b']), true);
+      assert.deepEqual(await second.deleteMany(['a', 'b']), [true, true]);
       await settle(async () => {
         const keys = [];
         for await (const [key] of third.iterator()) keys.push(key);
@@ -284,8 +288,11 @@ const checks = {
 
   async cache_manager() {
     const {createCache} = require('cache-manager');
-    const {createKeyv} = require('@keyv/redis');
-    const [first, second, third] = urls.map(url => createCache({stores: [createKeyv(url, {namespace: 'pages', throwOnErrors: true})]}));
+    // cache-manager 7 works only with version 5 of Keyv and of its adapter.
+    const {Keyv} = require('keyv5');
+    const KeyvRedis = require('keyv-redis5').default;
+    const options = {namespace: 'pages', useKeyPrefix: false, throwOnErrors: true};
+    const [first, second, third] = urls.map(url => createCache({stores: [new Keyv({store: new KeyvRedis(url, options), ...options})]}));
     assert.equal(await first.wrap('home', () => 'computed', 600000), 'computed');
     await settle(() => second.get('home'), 'computed');
     assert.equal(await second.wrap('home', () => 'computed again'), 'computed');
