@@ -39,7 +39,7 @@ typedef Term {
 }
 Node node[NODES];
 Term terms[TERMS];
-hidden byte i, t, count, entries, nodes;
+hidden byte i, a_term, count, entries, nodes;
 
 #define me node[n]
 #define my_term terms[me.term]
@@ -121,10 +121,10 @@ inline Discard() {
    Code: ReplyWithoutEntry, RepairServer::Reply, Raft::Send */
 inline Reply() {
   TRY(me.term == me.disk_term -> my_term.acked[n] = my_term.acked[n] | (me.disk_log & me.log & my_term.sent));
-  for (t : 0 .. TERMS - 1) {
+  for (a_term : 0 .. TERMS - 1) {
     if
-    :: t == me.term && (t == me.disk_term || BUG == REPLIES_BEFORE_SYNC) || BUG == IGNORES_REPLY_TERM ->
-       terms[t].absent[n] = terms[t].absent[n] | (BUG == DAMAGED_IS_ABSENT -> 255 : 255 & ~me.log)
+    :: a_term == me.term && (a_term == me.disk_term || BUG == REPLIES_BEFORE_SYNC) || BUG == IGNORES_REPLY_TERM ->
+       terms[a_term].absent[n] = terms[a_term].absent[n] | (BUG == DAMAGED_IS_ABSENT -> 255 : 255 & ~me.log)
     :: else
     fi
   }
@@ -134,15 +134,15 @@ inline EndStep() {
   TRY(!HAS(UNSYNCED, n) && !IS_SYNCED(n) -> Sync());
   Reply();
   entries = 0;
-  for (t : 0 .. TERMS - 1) {
-    entries = entries | terms[t].committed;
+  for (a_term : 0 .. TERMS - 1) {
+    entries = entries | terms[a_term].committed;
     COUNT_NODES(SUBSET(entries, node[i].disk_log));
     CHECK(committed_on_majority, IS_MAJORITY(nodes, OLD) || IS_MAJORITY(nodes, NEW));
-    COUNT_NODES(node[i].leads && node[i].term == t && !SUBSET(entries, node[i].log));
+    COUNT_NODES(node[i].leads && node[i].term == a_term && !SUBSET(entries, node[i].log));
     CHECK(leader_complete, count == 0);
     /* Replies to a former leader have no effect, and forgetting them saves states. */
-    COUNT_NODES(node[i].leads && node[i].term == t);
-    TRY(count == 0 && terms[t].sent != 0 -> EACH_NODE(i) { terms[t].acked[i] = 0; terms[t].absent[i] = 0 })
+    COUNT_NODES(node[i].leads && node[i].term == a_term);
+    TRY(count == 0 && terms[a_term].sent != 0 -> EACH_NODE(i) { terms[a_term].acked[i] = 0; terms[a_term].absent[i] = 0 })
   }
 }
 

@@ -62,7 +62,7 @@ Node node[NODES];
 Term terms[TERMS];
 byte restores;
 bool majority_was_old, has_lost, alarm;
-hidden byte i, j, t, entries, held, nodes, clean, sound, found;
+hidden byte i, j, a_term, entries, held, nodes, clean, sound, found;
 
 #define me node[n]
 #define my_term terms[me.term]
@@ -72,7 +72,7 @@ hidden byte i, j, t, entries, held, nodes, clean, sound, found;
 #define LAST_ARGUMENT TERMS * ENTRIES - 1
 #endif
 #define ALL (BIT(NODES) - 1)
-#define OF_TERM(t) ((BIT(ENTRIES) - 1) << (t) * ENTRIES)
+#define OF_TERM(a_term) ((BIT(ENTRIES) - 1) << (a_term) * ENTRIES)
 #define UP_TO(log, e) ((log) & (BIT(e + 1) - 1))
 #define IS_UP(n) (!HAS(DEAD, n) || restores == 0)
 #define SET_OF(set, condition) set = 0; EACH_NODE(i) { set = set | ((condition) << i) }
@@ -120,10 +120,10 @@ inline Restore() {
       entries = 0; held = 0;
       EACH_NODE(i) { held = held | node[i].log; entries = entries | (HAS(OLD & NEW, i) -> node[i].log : 0) };
       /* An entry of an earlier term is safe only below one of the term that committed it. */
-      for (t : 0 .. TERMS - 1) {
-        found = terms[t].committed & (entries & OF_TERM(t) & terms[t].committed -> entries : 0);
-        has_lost = has_lost || found != terms[t].committed;
-        terms[t].committed = found; terms[t].sent = terms[t].sent & held
+      for (a_term : 0 .. TERMS - 1) {
+        found = terms[a_term].committed & (entries & OF_TERM(a_term) & terms[a_term].committed -> entries : 0);
+        has_lost = has_lost || found != terms[a_term].committed;
+        terms[a_term].committed = found; terms[a_term].sent = terms[a_term].sent & held
       })
 }
 
@@ -208,20 +208,20 @@ inline Discard() {
   SET_OF(sound, !node[i].recovering);
   TRY(!IS_MAJORITY(~nodes, OLD) ->
       GOAL(discards_during_recovery, sound != ALL);
-      for (t : 0 .. TERMS - 1) { CHECK(discard_safe, t > me.term || !HAS(terms[t].committed, e)) };
+      for (a_term : 0 .. TERMS - 1) { CHECK(discard_safe, a_term > me.term || !HAS(terms[a_term].committed, e)) };
       me.leads = false; me.log = me.log & (BIT(e) - 1))
 }
 
 /* Code: Raft::OnAppendReply, ReplyWithoutEntry */
 inline Reply() {
   EACH_NODE(i) {
-    t = node[i].term;
+    a_term = node[i].term;
     TRY(IS_UP(i) ->
-        terms[t].acked[i] = terms[t].acked[i] | (node[i].log & OF_TERM(t));
+        terms[a_term].acked[i] = terms[a_term].acked[i] | (node[i].log & OF_TERM(a_term));
         TRY(!node[i].recovering || BUG == RECOVERING_ACK_COUNTS ->
-            terms[t].acked_clean[i] = terms[t].acked_clean[i] | (node[i].log & OF_TERM(t)));
+            terms[a_term].acked_clean[i] = terms[a_term].acked_clean[i] | (node[i].log & OF_TERM(a_term)));
         TRY(DAMAGE && (!node[i].recovering || BUG == RECOVERING_LACK_COUNTS) ->
-            terms[t].absent[i] = terms[t].absent[i] | (255 & ~node[i].log)))
+            terms[a_term].absent[i] = terms[a_term].absent[i] | (255 & ~node[i].log)))
   }
 }
 
@@ -230,9 +230,9 @@ inline CheckLeader(l) {
   SET_OF(nodes, node[i].term == node[l].term);
   clean = nodes & (BUG == RECOVERING_HEARTBEAT_COUNTS -> ALL : sound);
   found = (terms[node[l].term].committed != 0 && IS_QUORUM(nodes, clean, node[l].log));
-  for (t : 0 .. TERMS - 1) {
-    CHECK(leader_complete, t > node[l].term || SUBSET(terms[t].committed, node[l].log));
-    CHECK(reads_fresh, !found || SUBSET(terms[t].committed, node[l].log))
+  for (a_term : 0 .. TERMS - 1) {
+    CHECK(leader_complete, a_term > node[l].term || SUBSET(terms[a_term].committed, node[l].log));
+    CHECK(reads_fresh, !found || SUBSET(terms[a_term].committed, node[l].log))
   }
 }
 
@@ -247,13 +247,13 @@ inline EndStep() {
   };
   CHECK(can_elect, found);
   /* Replies to a former leader and acknowledgements of committed entries have no effect, and forgetting them saves states. */
-  for (t : 0 .. TERMS - 1) {
-    SET_OF(nodes, node[i].leads && node[i].term == t);
-    entries = (nodes != 0 -> 255 & ~terms[t].committed : 0);
+  for (a_term : 0 .. TERMS - 1) {
+    SET_OF(nodes, node[i].leads && node[i].term == a_term);
+    entries = (nodes != 0 -> 255 & ~terms[a_term].committed : 0);
     EACH_NODE(i) {
-      terms[t].acked[i] = terms[t].acked[i] & entries;
-      terms[t].acked_clean[i] = terms[t].acked_clean[i] & entries;
-      terms[t].absent[i] = terms[t].absent[i] & entries
+      terms[a_term].acked[i] = terms[a_term].acked[i] & entries;
+      terms[a_term].acked_clean[i] = terms[a_term].acked_clean[i] & entries;
+      terms[a_term].absent[i] = terms[a_term].absent[i] & entries
     }
   }
 }
