@@ -151,9 +151,9 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
       ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
   }
   if (!result.is_done() || shape.operations == 0) return;
-  std::optional<SerialPoint> point = result.outcome.by_fallback
-                                         ? LocateFallback(submitted, result)
-                                         : results_.Locate(submitted, result);
+  const std::optional<SerialPoint> point = result.outcome.by_fallback
+                                               ? LocateFallback(submitted, result)
+                                               : results_.Locate(submitted, result);
   if (!point) return;
   // In fallback, a refresh of an absent key has no entry.
   const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure()) &&
@@ -185,7 +185,7 @@ std::optional<SerialPoint> ConnectionCheck::LocateFallback(const SubmittedReques
   if (ShapeOf(txn).writes) ledger_.OnSettled(submitted.group, txn, {WriteFate::Kind::kEventual});
   if (std::get<TxnResult>(result.body).status != ReplyStatus::kOk) return std::nullopt;
   const Index index = result.outcome.serial;
-  const SerialPoint point{
+  SerialPoint point{
       .era = model->StrongEraAt(index), .by_fallback = true, .index = index, .dot = dot};
   const Token seen = submitted.at_least.value_or(Token());
   verdicts_.Expect(Check::kResultInRealTime,
