@@ -33,7 +33,8 @@ make_package() {
   # The libraries that the programs were linked with, in the versions that they need.
   mkdir -p "$stage/debian"
   echo 'Source: quorate' >"$stage/debian/control"
-  depends=$(cd "$stage" && dpkg-shlibdeps -O usr/bin/* 2>/dev/null | sed 's/^shlibs:Depends=//')
+  debian_libraries=/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH) # searched before the compiler's, for libgcc_s
+  depends=$(cd "$stage" && dpkg-shlibdeps -O "-l$debian_libraries" "$stage"/usr/bin/* 2>/dev/null | sed 's/^shlibs:Depends=//')
   rm -r "$stage/debian"
   [ -n "$depends" ] || {
     echo 'tools/dev: dpkg-shlibdeps could not determine the libraries that the programs need' >&2
