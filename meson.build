@@ -1,7 +1,7 @@
 project(
   'quorate',
   'cpp',
-  version: '0.6.0',  # the only place that has this number
+  version: '0.7.0',  # the only place that has this number
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [

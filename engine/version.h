@@ -22,8 +22,8 @@ inline constexpr ClusterVersion kClusterVersion2{2};
 inline constexpr ClusterVersion kClusterVersion3{3};  // release 0.2.0
 inline constexpr ClusterVersion kClusterVersion4{4};  // release 0.3.0
 inline constexpr ClusterVersion kClusterVersion5{5};  // release 0.4.0
-inline constexpr ClusterVersion kClusterVersion6{6};  // release 0.5.0; frozen, like those above
-inline constexpr ClusterVersion kClusterVersion7{7};
+inline constexpr ClusterVersion kClusterVersion6{6};  // release 0.5.0
+inline constexpr ClusterVersion kClusterVersion7{7};  // release 0.6.0; frozen, like those above
 inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion7;
 
 // Tells apart clusters that have the same name. A cluster gets one with version 4; 0: none.
