@@ -49,7 +49,7 @@ test(
 )
 
 # The cases that releases generated must still compile. They record a failure, so they are not run.
-foreach release : ['16656c2', 'b668f59', '9d1662b', '6fe7259']
+foreach release : ['16656c2', 'b668f59', '9d1662b', '6fe7259', '45e9f89']
   name = 'released_case_' + release
   executable(
     name,

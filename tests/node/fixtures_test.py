@@ -18,6 +18,8 @@ import grpc
 
 import late_outage
 import namespace_state as state
+import old_copy
+from admin_api import health
 from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster, failure
 from grpc_main import main
@@ -65,6 +67,8 @@ class ArchiveCase(unittest.TestCase):
         self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'])
         for key in namespace['expired']:
             self.assertIsNone(client.retry('GET', key), key)
+        if 'collections' in namespace:
+            self.assertEqual(state.collections(client, rows), namespace['collections'])
         if 'quota' in namespace:
             self.assertEqual(state.quota(client, name), namespace['quota'])
 
@@ -122,6 +126,7 @@ class DataCase(ArchiveCase):
         is_restored = (self.cluster.data(1) / 'RESTORED').exists()
         self.start()
         self.finish_restores()
+        self.wait_for_late_writes()
         if is_restored:  # the revision jumps to the time of this boot, and no earlier one remains
             self.on_every_node(self.has_restarted_history)
             del self.namespaces[ETCD_NAMESPACE]['history'], self.namespaces[ETCD_NAMESPACE]['revision']
@@ -133,6 +138,7 @@ class DataCase(ArchiveCase):
         self.on_every_node(self.holds_revision)
         self.on_every_node(self.holds_past)
         self.on_every_node(self.answers_retries)
+        self.on_every_node(self.accepts_tokens)
         self.write_on_top()
         self.on_every_node(self.holds_rows, after='writes')
         self.stop()
@@ -173,6 +179,9 @@ class DataCase(ArchiveCase):
                 self.assertIn('restoring', client.fields('NS.INFO', name))
                 wait_until(lambda: client('NS.RESTORE', name, 'END', restore) and 'restoring' not in client.fields('NS.INFO', name),
                            f'the restore of {name} ends')
+
+    def wait_for_late_writes(self):
+        """Only some archives have any."""
 
     def finish_switch(self, name):
         """The interrupted switch completes or is aborted, by itself. If it was aborted, a new one completes."""
@@ -219,6 +228,19 @@ class DataCase(ArchiveCase):
         for call in namespace.get('calls', ()):
             self.assertEqual(state.repeat_call(api, name, call), call['response'], call)
 
+    def accepts_tokens(self, client, _api, _name, namespace):
+        for key, token in namespace.get('tokens', {}).items():
+            self.assertEqual(client.retry('KV.GET', key, 'ATLEAST', token), namespace['rows'][key].encode())
+
+    def extend_collections(self, client, namespace):
+        """Adds a field to each hash, and a member to each set."""
+        for key, (kind, items) in namespace.get('collections', {}).items():
+            command, *added = ('HSET', 'added field', 'value') if kind == 'hash' else ('SADD', '99')
+            client.retry(command, key, *added)
+            items += added
+            namespace['rows'][key] += ''.join(chr(len(item)) + item for item in added)
+            namespace['versions'].pop(key, None)
+
     def write_on_top(self):
         """Overwrites an old row and refreshes others, so new versions must be later than old ones."""
         for name, namespace in self.namespaces.items():
@@ -228,6 +250,8 @@ class DataCase(ArchiveCase):
                 client.retry('SET', key, 'overwritten')
                 for other in refreshed:
                     self.assertEqual(client.retry('PEXPIREAT', other, YEAR_2201_MS), 1)
+                if namespace['mode'] == 'strong':
+                    self.extend_collections(client, namespace)
             namespace['rows'][key] = 'overwritten'
             namespace['expiry_ms'].pop(key, None)
             namespace['expiry_ms'].update(dict.fromkeys(refreshed, YEAR_2201_MS))
@@ -248,7 +272,7 @@ class LateCase(DataCase):
         for node in cluster.processes:
             for name, namespace in self.namespaces.items():
                 # Late records have gained this field.
-                recorded = [{**record, 'refresh': 0} if 'late' in record else record for record in namespace['conflicts']]
+                recorded = [{'refresh': 0, **record} if 'late' in record else record for record in namespace['conflicts']]
                 wait_until(lambda: late_outage.records(cluster, node, name, 'conflicts') == recorded,
                            f'node {node} lists the recorded conflicts of {name}')
             late_outage.wait_for_metric(cluster, node, 'carts', 'late_owing_members', 1)
@@ -267,7 +291,7 @@ class LateCase(DataCase):
 
         self.start()
         late_outage.wait_until_decided(cluster, outages)
-        self.make_strong('sessions')  # the stub has outranked node 3's older value, and both branches of the fork remain
+        self.make_strong('sessions')  # the stub has outranked node 3's older value, and the writes from before and after its restore remain
         self.on_every_node(self.holds_rows, after='a restart')
         self.stop()
 
@@ -275,6 +299,52 @@ class LateCase(DataCase):
         self.cluster.start(NODE, 3)
         with self.cluster.client(3) as client:
             self.assertEqual(client.retry('MGET', 'decided:taken', 'owed:taken', 'owed:removed'), [b'strong', b'late', None])
+
+
+class FallbackCase(DataCase):
+    """The record is from after node 3 has delivered the late writes of the outage `owed`."""
+
+    def wait_for_late_writes(self):
+        late_outage.wait_until_refreshed(self.cluster, ['decided', 'owed'])
+        for node in self.cluster.ids:
+            self.assertEqual(late_outage.records(self.cluster, node, 'default', 'late'), self.namespaces['default']['late'])
+
+    def test_only_node_3_has_the_late_writes(self):
+        keys, namespace = ('owed:refreshed', 'owed:hot'), self.namespaces['default']
+        self.cluster.start(NODE, 3)
+        with self.cluster.client(3) as client:
+            self.assertEqual(client.retry('MGET', *keys), [namespace['rows'][key].encode() for key in keys])
+            self.assertEqual(client.retry('PEXPIRETIME', 'a:hash'), late_outage.EXPIRY_MS)
+        self.cluster.stop(3)
+        self.cluster.start(NODE, 1, 2)
+        with self.cluster.client(2) as client:
+            self.assertEqual(client.retry('MGET', *keys), [None, None])
+
+
+class RecoveringCase(DataCase):
+    def test_the_recovery_resumes(self):
+        self.cluster.start(NODE, 2, 3)
+        old_copy.wait_for_pause(self.cluster)
+        self.assertEqual(self.cluster.events(3, 'node.old_disk'), [], 'it has noticed the copy anew')
+        self.cluster.start(NODE, 1)
+        self.on_every_node(self.holds_rows)
+        wait_until(lambda: health(QUORATE, self.cluster, '--safe-to-stop', 1)[0] == 0, 'node 3 has recovered')
+        self.cluster.kill(1)
+        self.on_every_node(self.holds_rows, after='the recovery')
+
+
+class BootsCase(DataCase):
+    def test_the_unsealed_logs_reach_the_peers_and_a_switch(self):
+        self.cluster.start(NODE, 1, 2)
+        rows = self.namespaces['carts']['rows']
+        shared = {key: value for key, value in rows.items() if not key.startswith('alone')} | {'last boot': 'majority'}
+        with self.cluster.client(2, 'carts') as client:
+            wait_until(lambda: client.rows() == shared, 'node 2 has all but the writes of the last boots')
+        self.cluster.start(NODE, 3)
+        self.make_strong('carts')
+        for check in (self.holds_rows, self.holds_versions, self.accepts_tokens):
+            self.on_every_node(check)
+        self.stop()
 
 
 class MirrorCase(ArchiveCase):
@@ -329,8 +399,15 @@ class SimulatorCase(unittest.TestCase):
             self.assertIn('lost synced data', self.simulate('replay', self.release / 'shrunk.json', codes=(1,)))
 
     def test_the_shard_reports_merge(self):
-        self.simulate('merge', self.release / 'shard-0.json', self.release / 'shard-1.json', '--junit', 'report.xml')
-        self.assertEqual((self.directory / 'report.xml').read_text().count('<testcase '), 4)
+        """Those of 0.6.0 have excused runs, some with known losses."""
+        def findings(*reports):
+            return sorted((one['file'], one['seed'], one['what']) for report in reports for one in report['findings'])
+
+        paths = [self.release / f'shard-{shard}.json' for shard in (0, 1)]
+        self.simulate('merge', *paths, '--junit', 'report.xml', '--json', 'report.json')
+        merged, *shards = (json.loads(path.read_text()) for path in (self.directory / 'report.json', *paths))
+        self.assertEqual((self.directory / 'report.xml').read_text().count('<testcase '), sum(shard['runs'] for shard in shards))
+        self.assertEqual(findings(merged), findings(*shards))
 
     def test_the_history_is_linearizable(self):
         self.assertIn('linearizable', self.simulate('check', self.release / 'history.jsonl'))
@@ -377,7 +454,8 @@ def load_tests(loader, _tests, _pattern):
             cases.append(type(f'{release.name}_mirror', (MirrorCase,), {'archive': release / 'killed.tar.xz'}))
         for archive in sorted(release.glob('*.tar.xz')):
             name = archive.name.removesuffix('.tar.xz')
-            case = {'backup': BackupCase, 'snapshot': BackupCase, 'late': LateCase}.get(name, DataCase)
+            case = {'backup': BackupCase, 'snapshot': BackupCase, 'late': LateCase, 'fallback': FallbackCase,
+                    'recovering': RecoveringCase, 'boots': BootsCase}.get(name, DataCase)
             cases.append(type(f'{release.name}_{name}', (case,), {'archive': archive}))
     suite = unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
     assert suite.countTestCases() > 0, 'no fixture matches'

@@ -1,7 +1,7 @@
 """An outage that leaves both kinds of late writes on one node, for the fixtures and the upgrade test.
 
 The node writes by fallback in `default`, and as the absentee of a switch in `carts`. `sessions` stays eventual, and gets a conflict.
-The archives `late.tar.xz` hold these keys, so keep their names and values.
+The archives `late.tar.xz` and `fallback.tar.xz` hold these keys, so keep their names and values.
 """
 import json
 
@@ -10,6 +10,7 @@ from common import wait_until
 
 NAMES = ('default', 'carts')
 EXPIRY_MS = 5_000_000_000_000
+HOT_VALUES = [f'{number:20000}' for number in range(80)]  # a fallback log is compacted once 1 MiB of it is overwritten
 
 
 def send(cluster, node, namespace, *commands):
@@ -38,6 +39,35 @@ def begin(cluster, absentee, tag):
         send(cluster, others[0], name, f'SET {tag}:taken strong', f'DEL {tag}:deleted')
     send(cluster, absentee, 'sessions', f'SET {tag}:taken older')
     send(cluster, others[0], 'sessions', f'SET {tag}:taken newer')
+
+
+def begin_refreshes(cluster, absentee, tag):
+    """Another outage, from cluster version 7. In `default`, the absentee extends the TTLs of a key that the others delete and of one
+    that expires there, and overwrites a third until its fallback log is compacted. Leaves it partitioned."""
+    others = [node for node in cluster.ids if node != absentee]
+    send(cluster, absentee, None, 'NS.FALLBACK default ALLOW', f'SET {tag}:deleted first', f'SET {tag}:refreshed first EX 8', 'GET absent',
+         f'CLUSTER.CUT {others[0]} {others[1]}', 'NS.FALLBACK default START')
+    with cluster.client(absentee) as client, cluster.client(others[0]) as other:
+        for key in ('deleted', 'refreshed'):
+            assert client('PEXPIREAT', f'{tag}:{key}', EXPIRY_MS) == 1, key
+        for value in HOT_VALUES:
+            client.retry('SET', f'{tag}:hot', value)
+        other.retry('DEL', f'{tag}:deleted')
+        wait_until(lambda: other('EXISTS', f'{tag}:refreshed') == 0, 'the key has expired on the majority')
+
+
+def wait_until_refreshed(cluster, tags):
+    """Until every node has applied or listed each late write of these outages of `begin_refreshes`."""
+    for node in cluster.ids:
+        wait_for_metric(cluster, node, 'default', 'fallback_bytes', 0)
+    for node in cluster.ids:
+        wait_until(lambda: {one['key']: bool(one['refresh']) for one in records(cluster, node, 'default', 'late')} ==
+                   {f'{tag}:deleted': True for tag in tags}, f'node {node} lists the refreshes of the deleted keys')
+        with cluster.client(node) as client:
+            for tag in tags:
+                values = client.retry('MGET', f'{tag}:deleted', f'{tag}:refreshed', f'{tag}:hot')
+                assert values == [None, b'first', HOT_VALUES[-1].encode()], (node, tag, values)
+                assert client.retry('PEXPIRETIME', f'{tag}:refreshed') == EXPIRY_MS, (node, tag)
 
 
 def heal(cluster, absentee):

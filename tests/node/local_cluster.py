@@ -16,6 +16,11 @@ class Error(str):
     """An error reply."""
 
 
+def as_text(value):
+    """Also of bytes that are not UTF-8, such as a hash. JSON preserves the result."""
+    return value.decode(errors='surrogateescape')
+
+
 class Client:
     def __init__(self, port, namespace=None, tls=None, login=None):
         self.socket = socket.create_connection(('127.0.0.1', port), timeout=60)
@@ -73,7 +78,7 @@ class Client:
         rows, start = {}, ''
         while start is not None:
             page, start = self.retry('KV.RANGE', start, '', 'LIMIT', 1000)
-            rows.update((key.decode(), value.decode()) for key, value in zip(page[::2], page[1::2]))
+            rows.update((key.decode(), as_text(value)) for key, value in zip(page[::2], page[1::2]))
         return rows
 
 

@@ -198,7 +198,7 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
   test(name, isolated, args: [command, programs], kwargs: real_nodes + {'suite': suites})
 endforeach
 # It is long and mostly waits, so it starts first.
-test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 750, 'priority': 1})
+test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 900, 'priority': 1})
 
 # The gate runs a sample that changes with the commit, and `tools/dev test --full disk-faults` every case.
 sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk, '--cli', quorate]

@@ -9,7 +9,7 @@ import grpc
 
 from common import wait_until
 from grpc_client import enum_name
-from local_cluster import Error
+from local_cluster import Error, as_text
 
 ETCD_NAMESPACE = 'etcd'
 ALL_KEYS = {'key': b'\0', 'range_end': b'\0'}
@@ -58,6 +58,17 @@ def versions(client, keys):
     return {key: reply[reply.index(b'version') + 1].decode() for key, reply in zip(keys, replies)}
 
 
+def collections(client, keys):
+    """Of those keys that are hashes or sets: the type, and the fields and values or the members, in their order."""
+    commands = {'hash': 'HGETALL', 'set': 'SMEMBERS'}
+    types = dict(zip(keys, read_all(client, [('TYPE', key) for key in keys])))
+    return {key: [kind, list(map(as_text, client.retry(commands[kind], key)))] for key, kind in types.items() if kind in commands}
+
+
+def token(client):
+    return client.fields('KV.GET', 'absent', 'META')['token']
+
+
 def revision(client):
     return client.fields('KV.GET', 'absent', 'META')['revision']
 
@@ -68,7 +79,7 @@ def quota(client, name):
 
 
 def describe(row):
-    return {'value': row.value.decode(), 'created': row.create_revision, 'modified': row.mod_revision, 'lease': row.lease}
+    return {'value': as_text(row.value), 'created': row.create_revision, 'modified': row.mod_revision, 'lease': row.lease}
 
 
 def rows_at(api, name, at):

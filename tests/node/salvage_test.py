@@ -302,7 +302,7 @@ class ReleasedDataTest(unittest.TestCase):
 
     def test_every_kind_of_entry_is_replayed(self):
         for fixture in ('6523790/killed', '9d1662b/killed', '9d1662b/lagging', '9d1662b/mid_switch', '9d1662b/old_versions',
-                        '6fe7259/killed'):
+                        '6fe7259/killed', '45e9f89/killed'):
             self.assert_salvaged(fixture)
 
     def test_a_bad_block_that_spans_other_namespaces(self):
