@@ -2,7 +2,8 @@
 """A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
 stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node; if it does not rise, every
 node goes back at the end. If the release supports cluster version 3, the load also has scripts, TTL refreshes, a history, watches
-and leases. From version 6, a namespace switches without each node that is down. `tools/dev upgrade` builds both programs.
+and leases. From version 6, a namespace switches without each node that is down, and from version 7 the load has hashes and sets.
+`tools/dev upgrade` builds both programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
@@ -19,6 +20,7 @@ import unittest
 
 import common
 import late_outage
+import old_copy
 from admin_api import move_leader
 from common import max_cluster_version, wait_until
 from grpc_client import GrpcCluster
@@ -71,6 +73,8 @@ class Transactor(threading.Thread):
             self.steps += [self.increment_by_script, self.append_by_script]
         if OLD_VERSION >= 4:
             self.steps.append(self.share_entry)
+        if OLD_VERSION >= 7:
+            self.steps += [self.increment_fields, self.add_member]
         self.done = collections.Counter()  # by step
         self.sent = collections.defaultdict(dict)  # for each step, the outcome by token: 'applied', 'refused' or 'in doubt'
         self.failure = None
@@ -139,6 +143,15 @@ class Transactor(threading.Thread):
         """Dependent commands, which cluster version 4 puts into one log entry."""
         own = f'shared:{token}'
         assert self.send(('KV.PUT', own, 'old'), ('GET', own), ('KV.PUT', own, 1), ('INCR', own), ('GETDEL', own)) == b'2'
+
+    def increment_fields(self, token):
+        first, second = self.send(('MULTI',), ('HINCRBY', 'hash', 'first', 1), ('HINCRBY', 'hash', 'second', 1), ('EXEC',),
+                                  outcomes=self.sent['hash'], token=token)
+        assert first == second, (first, second)
+
+    def add_member(self, token):
+        assert self.send(('SADD', 'set', token), outcomes=self.sent['set'], token=token) == 1
+        assert self.send(('SISMEMBER', 'set', token)) == 1
 
     def set_group(self, token):
         self.send(('MSET', *(word for key in self.GROUP for word in (key, token))))
@@ -248,13 +261,18 @@ class UpgradeTest(unittest.TestCase):
             return {token for one in self.transactors for token, outcome in one.sent[key].items() if outcome in outcomes}
 
         with self.cluster.client(1) as client:
-            for key in ('first', 'credit'):
-                least, most = len(tokens(key, 'applied')), len(tokens(key, 'applied', 'in doubt'))
-                self.assertIn(int(client.retry('GET', key)), range(least, most + 1), key)
-            log = re.findall('.*?,', client.retry('GET', 'log').decode())
-        self.assertEqual(len(set(log)), len(log), 'an APPEND was applied twice')
-        self.assertEqual(tokens('log', 'applied') - set(log), set(), 'acknowledged APPENDs are lost')
-        self.assertEqual(set(log) - tokens('log', 'applied', 'in doubt'), set(), 'refused APPENDs were applied')
+            counters = {key: client.retry('GET', key) for key in ('first', 'credit')}
+            lists = {'log': re.findall('.*?,', client.retry('GET', 'log').decode())}
+            if OLD_VERSION >= 7:
+                counters['hash'] = client.retry('HGET', 'hash', 'first')
+                lists['set'] = [member.decode() for member in client.retry('SMEMBERS', 'set')]
+        for key, count in counters.items():
+            least, most = len(tokens(key, 'applied')), len(tokens(key, 'applied', 'in doubt'))
+            self.assertIn(int(count), range(least, most + 1), key)
+        for key, items in lists.items():
+            self.assertEqual(len(set(items)), len(items), f'a write of {key} was applied twice')
+            self.assertEqual(tokens(key, 'applied') - set(items), set(), f'acknowledged writes of {key} are lost')
+            self.assertEqual(set(items) - tokens(key, 'applied', 'in doubt'), set(), f'refused writes of {key} were applied')
         print(f'{sum(one.done.total() for one in self.transactors)} transactions and multi-key or conditional commands checked')
 
     def stored(self, node):
@@ -409,11 +427,60 @@ class LateWritesTest(unittest.TestCase):
             for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
                 self.assertEqual(cluster.events(node, event), [])
 
+    @unittest.skipIf(OLD_VERSION < 7, 'the release serves no refreshes in fallback')
+    def test_refreshes_and_compacted_logs_cross_between_the_programs(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True, balance_leaders=False))
+        cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        tags = []
+        # The absentee returns with the current program. The leader runs first the release, and then the current program.
+        for tag, absentee, leader in (('old_leader', 3, 1), ('new_leader', 1, 3)):
+            tags.append(tag)
+            late_outage.begin_refreshes(cluster, absentee, tag)
+            cluster.kill(absentee)
+            move_leader(cluster, 'default', leader)
+            cluster.start(NEW, absentee)
+            late_outage.wait_until_refreshed(cluster, tags)
+
+
+@unittest.skipIf(OLD_VERSION < 7, 'the release does not notice an old disk')
+class OldDiskTest(unittest.TestCase):
+    def recover(self, restored_program, peer_program):
+        """Node 3 returns from a copy that the release has written, while only node 1 has the last writes."""
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        late_outage.send(cluster, 1, None, 'NS.CREATE carts eventual')
+        late_outage.send(cluster, 3, 'carts', 'KV.PUT copied value W all')
+        old_copy.save(cluster, OLD)
+        cluster.stop(2)
+        late_outage.send(cluster, 3, 'default', 'SET forgotten value')
+        late_outage.send(cluster, 3, 'carts', 'KV.PUT forgotten value W quorum')
+        cluster.kill()
+        old_copy.restore(cluster)
+        cluster.start(restored_program, 3)
+        late_outage.send(cluster, 3, 'carts', 'SET alone value')
+        cluster.start(peer_program, 2)
+        old_copy.wait_for_pause(cluster)
+        cluster.start(peer_program, 1)
+        for name, keys in (('default', ['forgotten']), ('carts', ['copied', 'forgotten', 'alone'])):
+            for node in cluster.ids:
+                with cluster.client(node, name) as client:
+                    wait_until(lambda: client.rows() == dict.fromkeys(keys, 'value'), f'node {node} has all keys of {name}')
+
+    def test_an_upgraded_node_recovers_from_the_release(self):
+        self.recover(NEW, OLD)
+
+    def test_the_release_recovers_from_upgraded_nodes(self):
+        self.recover(OLD, NEW)
+
 
 class TokenTest(unittest.TestCase):
     def test_tokens_stay_valid_across_an_upgrade_and_later_boots(self):
         cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
         cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
         with cluster.client(1) as client:
             client.retry('NS.CREATE', 'carts', 'eventual')
         tokens = {}
@@ -429,6 +496,10 @@ class TokenTest(unittest.TestCase):
                         self.assertEqual(client.retry('KV.GET', key, 'ATLEAST', token), value.encode())
 
         write_and_read('released')
+        for boot in range(2 if OLD_VERSION >= 7 else 0):  # the release seals logs too
+            cluster.stop(3)
+            cluster.start(OLD, 3)
+            write_and_read(f'released{boot}')
         for boot in range(3):  # the later ones seal the release's logs
             for node in cluster.ids:
                 cluster.stop(node)

@@ -3,7 +3,7 @@
 : "${root:?}"
 
 # The commits of all releases, oldest first.
-releases='6523790 16656c2 b668f59 9d1662b 6fe7259'
+releases='6523790 16656c2 b668f59 9d1662b 6fe7259 45e9f89'
 
 # shellcheck disable=SC2034  # read by need_packages
 packages_upgrade='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf iproute2:command:ip'
