@@ -2,7 +2,7 @@
 //
 // Model: a closed list. Ids stand in fingerprints, reports and regressions.
 //   Stored: never renumbered, never given to another check; numbers are not dense.
-// The table in ids.cc gives each its ID and text.
+// The table in ids.cc gives each its ID and texts.
 #pragma once
 #include <array>
 #include <bitset>
@@ -208,6 +208,10 @@ using CheckSet = std::bitset<kChecks>;
 const char* IdOf(Check check);
 // What it holds, in one sentence.
 const char* MeaningOf(Check check);
+// What has gone wrong if it fails, in one sentence.
+const char* FailureTextOf(Check check);
+// Those that `"invariants": "none"` turns off.
+CheckSet InvariantChecks();
 // nullopt: nothing is reported under that id.
 std::optional<Check> CheckOf(std::string_view id);
 

@@ -124,9 +124,7 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
   if (IsOfProgram(violation.id)) return ExplainProgram(timeline, violation, std::move(conditions));
   FailureReport report;
   if (const std::optional<Check> check = CheckOf(violation.id)) {
-    const std::string_view meaning = MeaningOf(*check);
-    report.property =
-        Cat(violation.id, " is violated: ", meaning.substr(0, meaning.find(". ")), ".");
+    report.property = Cat(violation.id, " failed: ", FailureTextOf(*check), ".");
   } else {
     report.property =
         Cat(violation.id, violation.id == "DETERMINISM" ? ": two runs of one seed differ."

@@ -34,7 +34,7 @@ struct Conditions {
 Conditions ConditionsInTrace(const Timeline& timeline);
 
 struct FailureReport {
-  std::string property;  // "I-1 is violated: a group has at most one leader per term."
+  std::string property;  // "I-1 failed: two nodes led a group in the same term."
   std::string finding;   // "At event 9 (2.250 s): …"; may have several lines
   bool is_of_program =
       false;  // then the finding is one line, and the first output is that program's

@@ -55,7 +55,7 @@ class ReportPageTest(unittest.TestCase):
         self.simulate('init --example lying_disk')
         self.simulate('report lying_disk.json --seed 1 --html page.html', code=1)
         self.open_page('failure')
-        self.assertRegex(self.texts('h1')[0], '^I-33 is violated')
+        self.assertRegex(self.texts('h1')[0], '^I-33 failed')
         self.assertRegex(self.texts('#steps .violation')[0], r'n1\t.*dies')
         self.assertRegex(self.texts('#states tr')[0], '^n1\tdown')
         self.browser.call('Input.dispatchKeyEvent', type='keyDown', key='ArrowLeft')

@@ -55,6 +55,16 @@ TEST(CheckIds, MeanWhatTheDocumentationSays) {
   }
 }
 
+TEST(CheckIds, EachFailureHasAShortTextOfItsOwn) {
+  std::set<std::string> texts;
+  for (std::size_t i = 0; i < kChecks; ++i) {
+    const auto check = static_cast<Check>(i);
+    const std::string text = FailureTextOf(check);
+    EXPECT_TRUE(texts.insert(text).second && texts.insert(MeaningOf(check)).second) << text;
+    EXPECT_TRUE(!text.empty() && text.size() <= 100) << IdOf(check);
+  }
+}
+
 // Somewhere outside of the list each check is named, and named by a test that makes it find something.
 TEST(CheckIds, AreUsedByTheCodeAndByTests) {
   std::string code;

@@ -56,8 +56,8 @@ echo '{"format":1,"name":"shrinkable../../../evil","about":"x"}' >evil.json
 
 # ---- what is not needed goes, and the result needs no seed
 expect 1 plain shrink plain.json --seed 5 --deadline 20 -j2 --to small.json
-says out 'I-7 is violated'; says out '2 operations, 0 faults'; says out 'nothing smaller is known'; says out 'Needed faults:     none'
-says small.html 'I-7 is violated'
+says out 'I-7 failed'; says out '2 operations, 0 faults'; says out 'nothing smaller is known'; says out 'Needed faults:     none'
+says small.html 'I-7 failed'
 says out 'Steps that lead to it'; says out "small.json; it needs no seed: $sim replay small.json"
 holds small.json "$operations == 2"
 holds small.json 'all(o["key"] == "k" for o in j["script"]["operations"])'
@@ -148,7 +148,7 @@ done
 # What is not made smaller has a story of the run as it was.
 expect 1 'not shrunk' run plain.json --seeds 3 --first-seed 1 --out failures --shrink 0
 story=failures/safety-I-7/story.txt
-says $story 'I-7 is violated: the entry'; says $story 'At event 7: '; says $story 'Not shrunk'
+says $story 'I-7 failed: a node applied'; says $story 'At event 7: '; says $story 'Not shrunk'
 says $story '/plain.json --seed 1 '; says $story '0.100 s      ends'
 [ ! -e failures/safety-I-7/shrunk.json ] || fail 'what another run left is taken away'
 # What failed is told before it is shrunk, whatever happens then.

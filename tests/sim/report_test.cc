@@ -48,7 +48,7 @@ TEST(FailureReports, OpenWithThePropertyAndShowAnEarlyCauseWithoutRoutineTraffic
   const Conditions conditions{true, {"at 1s: crash n3"}, {}, {"cluster.nodes 3"}};
   const std::string text = RenderFailure(
       ExplainFailure(timeline, {"I-1", "n2 g1: leads with n1", 1'234}, conditions), timeline);
-  EXPECT_TRUE(text.starts_with("I-1 is violated: ")) << text;
+  EXPECT_TRUE(text.starts_with("I-1 failed: two nodes led a group in the same term.\n")) << text;
   std::size_t at = 0;
   for (const char* part :
        {"n2 in namespace carts: leads", "Needed faults:     at 1s: crash n3", "cluster.nodes 3",

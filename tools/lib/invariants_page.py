@@ -22,7 +22,7 @@ def joined(literals: str) -> str:
 
 
 def table(source: str) -> str:
-    rows = re.findall(rf'\{{Check::\w+,\s+"([^"]+)",((?:\s+{STRING})+)\}}', source)
+    rows = re.findall(rf'\{{Check::\w+,\s+"([^"]+)",((?:\s+{STRING})+),', source)
     return HEADER + ''.join(f'| {name} | {joined(text)} |\n' for name, text in rows)
 
 
