@@ -22,8 +22,7 @@ bool AreMostVotersRecovering(Shared& shared) {
 void JudgeRestore(Shared& shared, const Identity& identity, const DiskImage& image,
                   const StoreImages& now) {
   const NodeId node = identity.node;
-  if (!image.is_intact || !image.stores.log.contains(StoreKey(LogTag::kPastBoots)) ||
-      !shared.config.checks.invariants)
+  if (!image.is_intact || !image.stores.log.contains(StoreKey(LogTag::kPastBoots)))
     return shared.Grant(Exempt::kUnnoticedLoss, kEveryGroup, std::string(kOverBudget));
   ForgetOrigins(shared, identity, image.stores, now);
   if (shared.is_record_void()) return;

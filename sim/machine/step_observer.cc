@@ -301,7 +301,7 @@ void StepObserver::ReportEra(GroupId group, const ModeState& mode) {
 // The catalogue is applied inside the step.
 void StepObserver::ReportCatalogue() {
   const Index applied = AppliedOfCatalogue();
-  if (shared_.is_record_void() || !shared_.config.checks.invariants) return;
+  if (shared_.is_record_void()) return;
   if (applied == catalogue_applied_) return;
   catalogue_applied_ = applied;
   const RunGuard guard(shared_.unheard);
@@ -320,7 +320,7 @@ void StepObserver::ReportMerged(GroupId group) {
   // The last entries of a namespace may be applied after its drop; the node acts on none of them.
   if (replica().group(group) == nullptr) return;
   const StateMachine* machine = host_.machine(group);
-  if (machine == nullptr || !shared_.config.checks.invariants) return;
+  if (machine == nullptr) return;
   shared_.Watch([&](Invariants& watch) {
     const KvMeta& meta = machine->meta();
     if (!meta.coverage.redo.empty())

@@ -19,9 +19,7 @@ void Phases::Finish() {
 
 void Phases::EnterFinal() {
   Finish();
-  if (shared_.verdicts.found() || !shared_.config.checks.invariants ||
-      shared_.config.has_programs())
-    return;
+  if (shared_.verdicts.found() || shared_.config.has_programs()) return;
   std::vector<FinalChecks::Namespace> namespaces;
   for (const GroupId group : Groups()) {
     if (group == kSystemGroup) continue;
@@ -69,7 +67,6 @@ void Phases::Scan() {
 }
 
 void Phases::LookAtStores(const Machine& machine) {
-  if (!shared_.config.checks.invariants) return;
   const auto& groups = machine.replica()->groups();
   // Only with who was put out (IsAtRest).
   if (std::ranges::any_of(groups,

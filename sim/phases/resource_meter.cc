@@ -65,10 +65,10 @@ ResourceMeter::ResourceMeter(Shared& shared)
 void ResourceMeter::Measure(Machines& machines) {
   std::vector<ResourceCheck::Sample> samples;
   for (const std::unique_ptr<Machine>& machine : machines) samples.push_back(SampleOf(*machine));
-  if (shared_.config.checks.invariants) check_.OnSamples(shared_.now(), samples);
+  check_.OnSamples(shared_.now(), samples);
   for (const std::unique_ptr<Machine>& machine : machines) {
     CheckStateBytes(shared_.verdicts, *machine, shared_.config.checks.state_bytes);
-    if (shared_.config.checks.invariants) CheckPartialSnapshots(shared_.verdicts, *machine);
+    CheckPartialSnapshots(shared_.verdicts, *machine);
   }
   if (shared_.config.disk.capacity_bytes == 0) return;
   for (const std::unique_ptr<Machine>& machine : machines) MeasureDisk(*machine);
@@ -112,7 +112,6 @@ void ResourceMeter::MeasureDisk(Machine& machine) {
   machine.SetSpace(
       levels.space(),
       JudgeDisk({.headroom_bytes = machine.headroom_bytes()}, supply, {}).headroom_bytes);
-  if (!shared_.config.checks.invariants) return;
   CheckDiskReserve(shared_.verdicts, machine.id(),
                    {used, capacity, counts_inodes ? "inodes" : "bytes"}, machine.space());
 }

@@ -36,7 +36,7 @@ bool HasPutAfter(const OriginLog& log, Stamp stamp) {
 }  // namespace
 
 void ServingMonitor::OnLook(const Soundness& sound) {
-  if (shared_.is_record_void() || !shared_.config.checks.invariants) return;
+  if (shared_.is_record_void()) return;
   for (const GroupId group : shared_.members.groups()) {
     if (group == kSystemGroup || shared_.IsLeftOut(group)) continue;
     for (const auto& machine : machines_) {

@@ -42,7 +42,6 @@ Wording ProtocolClient::WordingOf(std::string_view request) const {
 
 bool ProtocolClient::Expect(bool holds, absl::FunctionRef<std::string()> what) {
   has_failed_ |= !holds;
-  if (!node_.shared.config.checks.invariants) return holds;
   return node_.shared.verdicts.Expect(Check::kProtocolTranslation, holds, [&] {
     return absl::StrCat(ClientName(number_), " at ", NodeName(node_.view->self()), ": ", what());
   });

@@ -88,8 +88,9 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
       budget(nodes, static_cast<std::size_t>(run_config.budget.down),
              static_cast<std::size_t>(run_config.budget.wiped)),
       members(nodes, FirstMembers(run_config), catalogue) {
-  verdicts.Ignore(run_config.checks.ignored);
-  if (!run_config.checks.invariants) return;
+  // Checks that are off still follow the run, because faults, phases and other checks use what they know.
+  verdicts.Ignore(run_config.checks.ignored |
+                  (run_config.checks.invariants ? CheckSet() : InvariantChecks()));
   serial.SetBases([this](GroupId group, std::uint32_t era, Index at, const VersionVector& cut,
                          std::uint64_t date_ms) {
     if (invariants.eras().IsSpoiledEverywhere({group, era}))

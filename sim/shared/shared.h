@@ -79,16 +79,15 @@ struct Shared {
   Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSettings& settings);
 
   std::int64_t now() const { return queue.now(); }
-  // Tells the invariants, if they are checked in this run.
+  // Tells the invariants.
   template <class Tell>
   void Watch(const Tell& tell) {
-    if (config.checks.invariants && !is_record_void()) tell(invariants);
+    if (!is_record_void()) tell(invariants);
   }
   // That check has to know every write.
   template <class Tell>
   void WatchConnections(const Tell& tell) {
-    if (config.checks.invariants && !is_record_void() && !config.has_unrecorded_writes())
-      tell(connections);
+    if (!is_record_void() && !config.has_unrecorded_writes()) tell(connections);
   }
   // The faults have exceeded what the product survives in this namespace, or in kEveryGroup.
   void Grant(Exempt id, GroupId group, std::string why);
