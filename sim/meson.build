@@ -204,6 +204,7 @@ sim_batches = {
     'faults/bursts.cc',
     'faults/configured_faults.cc',
     'faults/injector.cc',
+    'faults/outcomes.cc',
     'faults/random.cc',
     'faults/schedule.cc',
     'machine/adapter.cc',

@@ -79,6 +79,16 @@ const ScriptedRetry* ScriptedRetryOf(const ClientOperation& operation) {
 
 }  // namespace
 
+bool ClientContext::AreNamespacesReady() const {
+  if (directory.FirstUnknown()) return false;
+  for (std::size_t i = 0; i < shared.config.namespaces.size(); ++i) {
+    const GroupId group = directory.GroupOf(i).value();
+    const auto leads = [&](const auto& machine) { return machine->Leads(group); };
+    if (std::ranges::none_of(machines, leads)) return false;
+  }
+  return true;
+}
+
 Client::Client(ClientContext& context, std::uint32_t number)
     : context_(context),
       shared_(context.shared),
@@ -140,7 +150,7 @@ void Client::ScheduleTurn() {
   if (operation_ || context_.phase == ClientContext::Phase::kHolding) return;
   const std::int64_t now = shared_.now();
   const WorkloadConfig& work = shared_.config.workload;
-  std::int64_t at = now + kAdministratorPauseNs;
+  std::int64_t at = now + (context_.awaits_namespaces ? kMinWaitNs : kAdministratorPauseNs);
   if (!script_.empty()) {
     const ScriptedOperation& step = *script_.front();
     if (step.serving && !is_serving()) return;
@@ -167,6 +177,7 @@ void Client::Burst(NodeId node, std::size_t name_space) {
 
 void Client::Issue(const ScriptedOperation& step, std::optional<Mode> mode) {
   if (operation_) return;
+  reply_.reset();
   if (IsOfConnection(step)) {
     std::vector<ClientRequestItem> pipeline;
     AddToPipeline(step, pipeline);
@@ -210,6 +221,7 @@ bool Client::OnTurn(const Event& event) {
 
 std::vector<ScriptedOperation> Client::DrawSteps() {
   const Directory& directory = context_.directory;
+  if (workload_ && context_.awaits_namespaces && !is_serving()) return {};
   if (PipelineGenerator* const pipelines = workload_ ? workload_->pipelines() : nullptr) {
     if (socket_ == nullptr || socket_->is_reset) pipelines->OnDisconnected();
     const HistoryState none;
@@ -350,6 +362,7 @@ void Client::MaybeAddSharedToken(GroupId group, DataRequest& data) {
 
 bool Client::OnAnswer(const ClientAnswer& answer) {
   for (const service::Result& result : answer.results) context_.tokens.OnResult(result);
+  if (keeps_reply_ && !reply_ && !answer.results.empty()) reply_ = answer.results.front();
   Socket& socket = *answer.socket;
   const bool is_next = answer.number == socket.answers_received++;
   if (socket.is_pipelined) {
@@ -691,12 +704,11 @@ void Client::FinishManagement(const ClientOperation& operation, const service::R
       again.what = ScriptedSwitch{{sent.absent.begin(), sent.absent.end()}, sent.force};
       return Issue(again, operation.wanted_mode);
     }
-    if (!IsRefusal(reply->status)) shared_.operations.Add("mode_switched");
     return SendAndForget(node_, {group, service::InspectNamespace{group}});
   }
   const auto* const reply = std::get_if<CatalogueReply>(&result.body);
   if (reply == nullptr) return;
-  if (shared_.config.checks.invariants && !shared_.is_record_void()) {
+  if (!shared_.is_record_void()) {
     const auto& change =
         std::get<service::ChangeCatalogue>(std::get<service::Request>(operation.item.what));
     shared_.catalogue.OnReply({.command = EncodeCatalogueCommand(change.command),

@@ -42,6 +42,11 @@ struct ClientContext {
   bool are_sessions_kept = true;
   std::uint32_t sockets = 0;
   SharedTokens tokens = {};
+  // Until `AreNamespacesReady` first holds in the chaos phase, only the administrator acts.
+  bool awaits_namespaces = false;
+
+  // Whether every namespace exists and has a leader.
+  bool AreNamespacesReady() const;
 };
 
 class Client {
@@ -63,7 +68,10 @@ class Client {
   void Burst(NodeId node, std::size_t name_space);
   // An operation of the schedule, which is sent once. `mode`: of a switch.
   void Issue(const ScriptedOperation& step, std::optional<Mode> mode);
-  // On a connection of its own, whose result is ignored.
+  // From now on, `reply` is the first result of its latest `Issue`, or else of any request.
+  void KeepReply() { keeps_reply_ = true; }
+  const std::optional<service::Result>& reply() const { return reply_; }
+  // On a connection of its own, without waiting for the result.
   void SendAndForget(NodeId node, ClientRequestItem item);
 
   // These return false if the event was overtaken.
@@ -136,6 +144,8 @@ class Client {
   std::optional<Aim> aim_;
   bool is_administrator_ = false;
   bool has_session_ = false;
+  bool keeps_reply_ = false;
+  std::optional<service::Result> reply_;
 
   Reader reader_;
   std::shared_ptr<Socket> socket_;

@@ -94,6 +94,7 @@ void Clients::TakeWorkload() {
   }
   context_.are_sessions_kept = sessions <= max_sessions;
   administrator().Administer();
+  context_.awaits_namespaces = config.namespaces.size() > 1 && config.cluster.late_namespaces == 0;
 }
 
 void Clients::Start() {
@@ -112,11 +113,18 @@ bool Clients::OnEvent(const Event& event) {
   return has_acted;
 }
 
-void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node) {
+const service::Result* Clients::ReplyTo(std::size_t nth) const {
+  const std::optional<service::Result>& reply = clients_[NumberOfScheduled(nth)].reply();
+  return reply ? &*reply : nullptr;
+}
+
+const char* Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node) {
   const std::optional<std::size_t> name_space = context_.directory.Find(action.name_space);
-  if (!name_space || (!GroupOf(*name_space) && action.op != ScheduledOp::kCreateNamespace)) return;
+  if (!name_space || (!GroupOf(*name_space) && action.op != ScheduledOp::kCreateNamespace))
+    return "the namespace did not exist";
   const GroupId group = GroupOf(*name_space).value_or(kSystemGroup);
-  Client& client = clients_[static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth];
+  Client& client = clients_[NumberOfScheduled(nth)];
+  client.KeepReply();
   ScriptedOperation step;
   step.node = node;
   step.name_space = *name_space;
@@ -176,19 +184,24 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
       break;
     }
     case ScheduledOp::kHandOver:
-      return client.SendAndForget(node, {group, TransferLeadership{kEveryGroup, NodeId()}});
+      client.SendAndForget(node, {group, TransferLeadership{kEveryGroup, NodeId()}});
+      return nullptr;
     case ScheduledOp::kInspectNamespace:
-      return client.SendAndForget(node, {group, service::InspectNamespace{group}});
+      client.SendAndForget(node, {group, service::InspectNamespace{group}});
+      return nullptr;
     case ScheduledOp::kListConflicts:
-      return client.SendAndForget(
-          node,
-          {group, service::ListConflicts{group, {"", action.is_latest, action.is_late_only}}});
-    case ScheduledOp::kResetClock:
-      if (const auto calendar = PlanCalendar(*context_.machines[shared_.EndpointOf(node)]))
-        client.SendAndForget(node, {kSystemGroup, service::ChangeCatalogue{*calendar}});
-      return;
+      client.SendAndForget(node, {group, service::ListConflicts{
+                                             group, {"", action.is_latest, action.is_late_only}}});
+      return nullptr;
+    case ScheduledOp::kResetClock: {
+      const auto calendar = PlanCalendar(*context_.machines[shared_.EndpointOf(node)]);
+      if (!calendar) return "its node was down, or could not confirm its wall clock";
+      client.SendAndForget(node, {kSystemGroup, service::ChangeCatalogue{*calendar}});
+      return nullptr;
+    }
   }
   client.Issue(step, mode);
+  return nullptr;
 }
 
 void Clients::Burst(NodeId node, std::size_t name_space) {

@@ -34,8 +34,16 @@ class Clients {
   void Start();
   // An event of kind kAnswer, kClientTurn or kClientTimeout. False: it was overtaken.
   bool OnEvent(const Event& event);
-  // The `nth` operation of the schedule.
-  void Issue(std::size_t nth, const OperationAction& action, NodeId node);
+  // Whether clients and faults still wait for the scenario's namespaces (cluster.late_namespaces).
+  bool awaits_namespaces() const { return context_.awaits_namespaces; }
+  void AfterEvent() {
+    if (context_.awaits_namespaces && context_.phase == ClientContext::Phase::kChaos)
+      context_.awaits_namespaces = !context_.AreNamespacesReady();
+  }
+  // The `nth` operation of the schedule. Returns why it was not sent, or else nullptr.
+  const char* Issue(std::size_t nth, const OperationAction& action, NodeId node);
+  // nullptr: none has come yet.
+  const service::Result* ReplyTo(std::size_t nth) const;
   // Every burst client sends a few operations of the namespace to the node.
   void Burst(NodeId node, std::size_t name_space);
   // The node that the client sent its last request to.
@@ -69,6 +77,9 @@ class Clients {
  private:
   void TakeScript(const Script& script);
   void TakeWorkload();
+  std::size_t NumberOfScheduled(std::size_t nth) const {
+    return static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth;
+  }
   Client& administrator() {
     return clients_[static_cast<std::size_t>(shared_.config.workload.clients)];
   }

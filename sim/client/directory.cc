@@ -10,8 +10,7 @@ Directory::Directory(Shared& shared)
   for (std::uint32_t node = 1; node <= shared.nodes; ++node) nodes_.emplace_back(node);
   for (std::size_t i = 0; i < namespaces_.size(); ++i) {
     namespaces_[i].standing = {config.namespaces[i].mode, 0, 0};
-    // Every other namespace is created early, and the rest in the midst of the faults.
-    if (i == 0 || i % 2 == 1) continue;
+    if (config.cluster.late_namespaces == 0 || i == 0 || i % 2 == 1) continue;
     const TimeConfig& time = config.time;
     const std::int64_t latest_ns = (time.horizon_ns + config.chaos_cut_ns) * 3 / 4;
     namespaces_[i].create_at = std::min(

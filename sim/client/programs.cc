@@ -116,17 +116,6 @@ bool Programs::has_servers() const {
          (shared_.config.programs.services > 0 || programs_[clients_].is_running());
 }
 
-bool Programs::IsClusterReady() const {
-  const Directory& directory = context_.clients.directory;
-  if (directory.FirstUnknown()) return false;
-  for (std::size_t i = 0; i < shared_.config.namespaces.size(); ++i) {
-    const GroupId group = directory.GroupOf(i).value();
-    const auto leads = [&](const auto& machine) { return machine->Leads(group); };
-    if (std::ranges::none_of(context_.clients.machines, leads)) return false;
-  }
-  return true;
-}
-
 std::int64_t Programs::EndOfRecovery() const {
   constexpr Duration kMaxTimeToNoticeSilence = Seconds(180);
   if (std::ranges::any_of(programs_, &ProgramClient::is_terminating))
@@ -143,7 +132,7 @@ std::int64_t Programs::EndOfRecovery() const {
 bool Programs::OnEvent(const Event& event) {
   ProgramClient& program = programs_[event.node];
   if (stage_ == Stage::kWarmUp) {
-    if (!IsClusterReady() && shared_.now() < shared_.config.time.horizon_ns) {
+    if (!context_.clients.AreNamespacesReady() && shared_.now() < shared_.config.time.horizon_ns) {
       program.StartAt(shared_.now() + Milliseconds(50).ns);
       return true;
     }

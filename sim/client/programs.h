@@ -55,7 +55,6 @@ class Programs {
   ProgramClient& setup() { return programs_[clients_]; }
   ProgramClient& check() { return programs_[clients_ + 1]; }
   ProgramClient& probe() { return programs_[clients_ + 2]; }
-  bool IsClusterReady() const;
   // As far as is known now.
   std::int64_t EndOfRecovery() const;
   void AdvanceStage();

@@ -65,7 +65,7 @@ Machine* Administrator::LeaderOf(GroupId group) {
 void Administrator::OnEvent() {
   if (shared_.now() >= shared_.config.time.horizon_ns) return;
   WaitAgain(shared_.now());
-  if (wish_ && AskAgain()) return;
+  if (clients_.awaits_namespaces() || (wish_ && AskAgain())) return;
   wish_.reset();
   // Mostly where the clients are.
   const std::uint64_t bits = where_.Bits();

@@ -164,7 +164,7 @@ void AimedFaults::LookAtStates(Trigger& trigger, const Event& event) {
 void AimedFaults::OnStep(Trigger& trigger, NodeId node, NodeId receiver,
                          std::optional<MessageType> sent) {
   const AimedStep& plan = trigger.plan;
-  if (shared_.now() < plan.from_ns || injector_.is_frozen()) return;
+  if (shared_.now() < plan.from_ns || injector_.is_frozen() || clients_.awaits_namespaces()) return;
   if (plan.timing != AimedStep::Timing::kAtStep &&
       shared_.now() <= std::prev(&trigger)->last_fault_ns.value_or(shared_.now()))
     return;

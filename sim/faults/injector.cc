@@ -180,9 +180,12 @@ class Injector::Handlers {
       client += std::holds_alternative<OperationAction>(config.schedule[entry].action) ? 1 : 0;
     // A change that is still unknown when the cluster is healed could take the core's majority away.
     if (action.changes_members() &&
-        shared_.now() + config.workload.timeout_ns >= config.time.horizon_ns)
+        shared_.now() + config.workload.timeout_ns >= config.time.horizon_ns) {
+      fault_.no_effect = "no change of members is sent within workload.timeout of time.horizon";
       return false;
-    clients_.Issue(client, action, node_);
+    }
+    fault_.client = client;
+    fault_.no_effect = clients_.Issue(client, action, node_);
     return true;
   }
 

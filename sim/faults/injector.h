@@ -18,6 +18,9 @@ namespace quorate::sim {
 // Lower IDs are random faults. An ID is also the slot of a fault's events.
 inline constexpr FaultId kFirstScheduledFault = 1u << 30;
 
+// For `ActiveFault::no_effect`.
+inline constexpr const char* kWithheld = "the fault model withheld it";
+
 struct ActiveFault {
   struct Part {
     Action action;
@@ -34,6 +37,9 @@ struct ActiveFault {
   std::int64_t until_ns = 0;
   std::vector<DirectedLink> links = {};
   bool are_links_cut = false;
+  // Why the action does not do what was asked, also if a weaker one begins in its place (outcomes.h).
+  const char* no_effect = nullptr;
+  std::optional<std::size_t> client = {};  // of an operation, for `Clients::ReplyTo`
 };
 
 class Injector {

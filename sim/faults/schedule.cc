@@ -16,7 +16,18 @@ void ScheduledFaults::Start() {
   }
 }
 
-void ScheduledFaults::OnMarks() {
+// Each gets a time of its own, at which a resolved scenario repeats it.
+void ScheduledFaults::ReleaseHeld() {
+  std::int64_t at_ns = shared_.now();
+  for (const FaultId id : std::exchange(held_, {})) {
+    if (++at_ns >= shared_.config.time.horizon_ns) return;
+    shared_.queue.Push(at_ns, {.slot = id, .kind = EventKind::kFault});
+    if (shared_.recording != nullptr) shared_.recording->delays[id - kFirstScheduledFault] = at_ns;
+  }
+}
+
+void ScheduledFaults::AfterEvent() {
+  if (!held_.empty() && !clients_.awaits_namespaces()) ReleaseHeld();
   if (std::exchange(marks_seen_, shared_.marks.total()) == shared_.marks.total()) return;
   for (auto one = waiting_.begin(); one != waiting_.end();) {
     const auto [id, on] = *one++;
@@ -31,31 +42,39 @@ void ScheduledFaults::Inject(FaultId id) {
   const ScheduleEntry& entry = shared_.config.schedule[index];
   const bool is_operation = std::holds_alternative<OperationAction>(entry.action);
   if (injector_.is_frozen() || (!is_operation && shared_.branch.Omits(index))) return;
-  Apply(id, entry);
+  if (!clients_.awaits_namespaces()) {
+    Apply(id, entry);
+    return;
+  }
+  held_.push_back(id);
+  outcomes_.OnHeld(entry);
+  if (shared_.recording != nullptr) shared_.recording->delays[index].reset();
 }
 
 bool ScheduledFaults::Apply(FaultId id, const ScheduleEntry& entry) {
-  if (shared_.trace.textual()) TraceEntry(entry);
-  const std::string name = NameOf(entry.action);
-  if (ActiveFault fault{id}; injector_.Begin(fault, entry.action, entry.for_ns)) {
-    shared_.injected.Add("scheduled." + name);
-    injector_.Keep(std::move(fault), entry.for_ns);
-    return true;
+  const std::optional<NodeId> node = NodeOf(entry.action);
+  if (shared_.trace.textual()) {
+    // Reports read this line: `scheduled n2 {"at": "3s", "do": "pause", …}`.
+    const bool has_node = node != NodeId() && !std::holds_alternative<TransferAction>(entry.action);
+    const std::string who = !has_node ? "-" : node ? NodeName(*node) : "nobody";
+    shared_.trace.Say("scheduled " + who + " " + WriteEntry(entry));
   }
-  if (shared_.trace.textual()) shared_.trace.Say("scheduled " + name + " finds nothing to do");
-  return false;
+  ActionOutcomes::Started started = outcomes_.Before(entry, node);
+  ActiveFault fault{id};
+  const bool has_begun = injector_.Begin(fault, entry.action, entry.for_ns);
+  outcomes_.After(std::move(started), fault, has_begun);
+  if (has_begun) injector_.Keep(std::move(fault), entry.for_ns);
+  return has_begun;
 }
 
-// Reports read this line: `scheduled n2 {"at": "3s", "do": "pause", …}`.
-void ScheduledFaults::TraceEntry(const ScheduleEntry& entry) {
-  const auto target = [&](const auto& action) -> std::string {
-    if constexpr (requires { NodeRef(action.node); }) {
-      const std::optional<NodeId> node = injector_.Resolve(action.node);
-      return node ? NodeName(*node) : "nobody";
-    }
-    return "-";
+std::optional<NodeId> ScheduledFaults::NodeOf(const Action& action) const {
+  if (const auto* const transfer = std::get_if<TransferAction>(&action))
+    return injector_.Resolve(LeaderOf{transfer->name_space});
+  const auto node_of = [&](const auto& one) -> std::optional<NodeId> {
+    if constexpr (requires { NodeRef(one.node); }) return injector_.Resolve(one.node);
+    return NodeId();
   };
-  shared_.trace.Say("scheduled " + std::visit(target, entry.action) + " " + WriteEntry(entry));
+  return std::visit(node_of, action);
 }
 
 }  // namespace quorate::sim

@@ -80,6 +80,8 @@ void Landmarks::OnStep(NodeId node, const Replica& replica) {
     WatchTransfer(node, *raft, seen);
     WatchCuts(node, *raft, seen);
     WatchMembers(node, *raft, seen);
+    if (const std::uint32_t era = raft->mode().era; era > 0 && era > eras_[group])
+      switches_ += era - std::exchange(eras_[group], era);
     const Role role = raft->role();
     const SnapshotIs snapshot = SnapshotOf(*raft);
     moved_ = moved_ || seen.term != raft->term() || seen.role != role ||

@@ -8,6 +8,7 @@
 // Cost: O(groups touched) a step.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -36,6 +37,8 @@ class Landmarks {
   void OnCrash(NodeId node, const Replica& replica);
   // Whether term, role, snapshot or configurations of some group changed since the last call.
   bool TakeMoved() { return std::exchange(moved_, false); }
+  // The mode switches that some node has completed.
+  std::uint64_t switches() const { return switches_; }
 
  private:
   struct Order {  // a leader told a target to campaign
@@ -71,10 +74,12 @@ class Landmarks {
 
   Shared& shared_;
   const SimNet& net_;
-  std::vector<std::vector<Seen>> seen_;   // by node
-  std::vector<std::uint64_t> lives_;      // by node
-  std::vector<std::int64_t> started_at_;  // by node: its latest life
-  std::vector<bool> is_full_;             // by node: its disk
+  std::vector<std::vector<Seen>> seen_;    // by node
+  std::vector<std::uint64_t> lives_;       // by node
+  std::vector<std::int64_t> started_at_;   // by node: its latest life
+  std::vector<bool> is_full_;              // by node: its disk
+  std::map<GroupId, std::uint32_t> eras_;  // the latest
+  std::uint64_t switches_ = 0;
   bool moved_ = false;
 };
 

@@ -69,6 +69,7 @@ class Phases {
   bool is_in_chaos() const { return phase_ == Phase::kChaos; }
   // Whether the namespace "default" was seen with a leader before the healing.
   bool had_leader() const { return had_leader_; }
+  bool have_final_checks_begun() const { return final_checks_.has_value(); }
   // Without those of the final checks, which say nothing about the scenario.
   Counters Marks() const { return final_checks_ ? scenario_marks_ : shared_.marks.ByName(); }
 

@@ -309,7 +309,7 @@ void TimelineReader::AddWorldLine(std::string_view line) {
     note = "fault " + AddRandomFault(rest);
   } else if (first == "scheduled" && rest.ends_with('}')) {
     note = "fault " + AddScheduledFault(rest);
-  } else if (first == "scheduled") {  // it found nothing to do
+  } else if (first == "scheduled") {  // it could not begin
     if (std::exchange(has_entry_span_, false) && !faults.empty()) faults.pop_back();
   } else if (first == "cut") {
     note = Cat("links are cut ", DescribeLinks(rest));

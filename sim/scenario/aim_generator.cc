@@ -101,12 +101,14 @@ class AimGenerator {
       const std::int64_t count = dice_.OneIn(8) ? dice_.LogBetween(3, 30) : 1;
       for (std::int64_t i = 1; i <= count; ++i)
         all.push_back({Cat("extra", i), dice_.OneIn(2) ? Mode::kEventual : Mode::kStrong});
+      settings_.Set("cluster.late_namespaces", 1);
       settings_.SetBetween("workload.ops.drop_namespace", "1", "2", "0.8");
       settings_.SetBetween("cluster.options.rebalance_every", "50ms", "500ms", "0.5");
     }
-    // Those at the other even positions are created late.
+    // Late ones are those at the other even positions.
+    const bool has_late = HighestOf(settings_.At("cluster.late_namespaces").mean) > 0;
     const std::size_t any = dice_.Below(all.size());
-    run_.name_space = any % 2 == 1 ? any : 0;
+    run_.name_space = any % 2 == 1 || !has_late ? any : 0;
     run_.mode = all[run_.name_space].mode;
   }
 

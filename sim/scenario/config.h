@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -69,6 +70,7 @@ struct ClusterConfig {
   std::int64_t spares = 0;            // of these, the last ones; all others vote in the beginning
   std::int64_t zones = 0;             // node n lies in zone (n - 1) mod zones
   std::int64_t extra_namespaces = 0;  // more strong namespaces, named "extra1", "extra2", …
+  std::int64_t late_namespaces = 0;   // 1: they are created while faults and clients run
   std::int64_t vary_settings = 0;     // 1: each boot of each node draws its own (boot_options.h)
   std::int64_t old_release_until_ns = 0;  // earlier boots may run the previous release
   std::int64_t old_version = 0;           // of that release; 0: it follows from the seed
@@ -387,8 +389,12 @@ struct ScheduleEntry {
   // the highest node ID that it names. Runs without that node omit it too.
   std::int64_t off_parts = 0;
   std::int64_t needs_nodes = 0;
-  std::optional<std::size_t> zone = {};  // likewise: it stands for the action's node (zones.h)
-  friend bool operator==(const ScheduleEntry&, const ScheduleEntry&) = default;
+  std::optional<std::size_t> zone = {};      // likewise: it stands for the action's node (zones.h)
+  std::optional<std::size_t> position = {};  // in the file's schedule, if it is from there
+  friend bool operator==(const ScheduleEntry& a, const ScheduleEntry& b) {
+    return std::tie(a.when, a.action, a.for_ns, a.off_parts, a.needs_nodes, a.zone) ==
+           std::tie(b.when, b.action, b.for_ns, b.off_parts, b.needs_nodes, b.zone);
+  }
 };
 
 struct RunConfig {

@@ -274,6 +274,11 @@ void AddClusterFields(std::vector<Field>& fields) {
       "\"strong\".");
   Add(fields, "cluster.extra_namespaces", PerRun{Into(Cluster, &ClusterConfig::extra_namespaces)},
       Number("0", 0, 32), "Number of additional namespaces, named \"extra1\", \"extra2\", ….");
+  Add(fields, "cluster.late_namespaces", PerRun{Into(Cluster, &ClusterConfig::late_namespaces)},
+      Number("0", 0, 1),
+      "0: clients, faults and the schedule start once every namespace exists and has a leader. 1: "
+      "nothing waits for the namespaces, and every second one is created at a random time in the "
+      "first three quarters of time.horizon.");
 }
 
 }  // namespace quorate::sim

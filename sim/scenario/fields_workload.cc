@@ -241,7 +241,9 @@ void AddWorkloadFields(std::vector<Field>& fields) {
 void AddCheckFields(std::vector<Field>& fields) {
   Field& invariants =
       Add(fields, "checks.invariants", InOut(Checks, &CheckConfig::invariants),
-          {Unit::kWord, "\"all\"", 0, 1}, "Which invariants are checked at every event.");
+          {Unit::kWord, "\"all\"", 0, 1},
+          "With \"none\", only the LIN and LIVE checks, the bounds below and assertions can fail a "
+          "run. The run itself stays the same, and other violations are only counted.");
   invariants.words = {{"all", 1}, {"none", 0}};
   Add(fields, "checks.after_data_loss", InOut(Checks, &CheckConfig::all_after_data_loss),
       {Unit::kWord, "\"local\"", 0, 1},
@@ -278,6 +280,11 @@ void AddCheckFields(std::vector<Field>& fields) {
       "Bounds for all runs of this file together, by namespace: `{\"default\": {\"success\": "
       "0.99, \"p50\": \"10ms\", \"p99\": \"1s\", \"write_gap\": \"2s\"}}`. A suite that "
       "misses one exits with 4.");
+  Add(fields, "checks.schedule_after_runs",
+      OfScenario{[](Scenario& s, std::int64_t v) { s.schedule_after_runs = v; }},
+      Number("1", 1, kAnyCount),
+      "Minimum number of runs of this file for the warning that an entry of the schedule took "
+      "effect in none. Raise it if random faults often defeat an entry.");
   Add(fields, "checks.determinism",
       OfScenario{[](Scenario& s, std::int64_t v) { s.determinism_parts = v; }}, Chance("0.01"),
       "Share of runs that are rerun in a differently started process to check determinism.");
@@ -287,7 +294,8 @@ void AddCheckFields(std::vector<Field>& fields) {
   Add(fields, "marks.after_runs",
       OfScenario{[](Scenario& s, std::int64_t v) { s.marks_after_runs = v; }},
       Number("100", 1, kAnyCount),
-      "Minimum number of runs of this file for marks.require to apply.");
+      "Minimum number of runs of this file for marks.require to apply. With fewer, the summary "
+      "lists a missing mark as not judged.");
   AddSpecial(fields, "marks.min_share",
              R"({"type":"object","propertyNames":{"$ref":"#/$defs/mark"},)"
              R"("additionalProperties":{"type":"number","minimum":0,"maximum":1}})",

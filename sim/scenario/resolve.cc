@@ -52,7 +52,7 @@ std::vector<ScheduleEntry> DrawSchedule(const std::vector<ScheduleEntry>& entrie
     const ScheduleEntry& entry = entries[i];
     if (entry.needs_nodes > nodes) continue;
     if (Happens(entry.off_parts, Prf(seed, NameKey("schedule.off"), i, 0))) continue;
-    schedule.push_back({entry.when, entry.action, entry.for_ns, 0, 0, entry.zone});
+    schedule.push_back({entry.when, entry.action, entry.for_ns, 0, 0, entry.zone, entry.position});
   }
   return schedule;
 }

@@ -50,11 +50,12 @@ struct Scenario {
   std::vector<std::string> converges{"*"};
   std::vector<std::string> required_marks;          // over all runs of the file together
   std::map<std::string, std::int64_t> mark_shares;  // the least share of runs that reach each
-  std::int64_t marks_after_runs = 0;   // fewer runs than this: required marks are not asked for
-  std::int64_t determinism_parts = 0;  // of runs are run twice
-  CheckSet ignored;                    // not from the file: checks that are left out (ablation.h)
-  Variation variation;                 // likewise
-  ProgramCommands programs;            // likewise
+  std::int64_t marks_after_runs = 0;     // fewer runs than this: required marks are not asked for
+  std::int64_t schedule_after_runs = 1;  // likewise: an entry need not have taken effect
+  std::int64_t determinism_parts = 0;    // of runs are run twice
+  CheckSet ignored;                      // not from the file: checks that are left out (ablation.h)
+  Variation variation;                   // likewise
+  ProgramCommands programs;              // likewise
   // Of a resolved scenario, for which every seed is the same.
   std::optional<Script> script;
   std::uint64_t engine_seed = 0;

@@ -259,6 +259,7 @@ absl::StatusOr<std::vector<ScheduleEntry>> ReadSchedule(std::string_view path, c
   in.EachItem(
       [&](const JsonInput& item) { EntryCodec(scope).Parse(item, schedule.emplace_back()); });
   if (!status.ok()) return status;
+  for (std::size_t i = 0; i < schedule.size(); ++i) schedule[i].position = i;
   return schedule;
 }
 

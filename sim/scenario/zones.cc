@@ -204,7 +204,9 @@ void ExpandZones(RunConfig& config) {
       expanded.push_back(std::move(entry));
     } else if (const auto* const isolate = std::get_if<IsolateAction>(&entry.action)) {
       CutAction cut = CutOfZone(config, *zone, isolate->direction);
-      if (!cut.links.empty()) expanded.push_back({entry.when, std::move(cut), entry.for_ns});
+      if (cut.links.empty()) continue;
+      entry.action = std::move(cut);
+      expanded.push_back(std::move(entry));
     } else {
       for (const NodeId node : config.zones[*zone].nodes) {
         if (node.value() > config.cluster.nodes) continue;

@@ -6,6 +6,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -21,6 +22,8 @@ struct Recording {
   std::vector<NodeDeviation> node_deviations;
   // Faults that came by chance.
   std::vector<ScheduleEntry> faults;
+  // The entries of the schedule that have waited for the namespaces, by index: until when, if they came at all.
+  std::map<std::size_t, std::optional<std::int64_t>> delays;
   std::vector<std::optional<std::size_t>> crash_of;  // by node: which of them is to kill it next
   std::vector<ScriptedOperation> operations;         // by their beginning
   std::vector<std::vector<NodeId>> cores;

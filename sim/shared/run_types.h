@@ -39,6 +39,10 @@ inline constexpr std::string_view kOverBudget =
 
 using Counters = std::map<std::string, std::uint64_t>;
 
+// Outcomes of an entry of the schedule. Any but the first is a reason why it had no effect. Stored in reports.
+inline constexpr std::string_view kTookEffect = "took effect";
+inline constexpr std::string_view kNeverDue = "the chaos phase ended before it was due";
+
 struct RunResult {
   Verdict verdict = Verdict::kUnknown;
   std::optional<Violation> violation;  // with kFail: what was found
@@ -56,6 +60,8 @@ struct RunResult {
   std::optional<RunConfig> resolved;   // if asked for: the same run without a seed
   FiguresByNamespace clients;
   std::vector<std::string> warnings;  // sim/world/warnings.h
+  // Of each entry of the file's schedule (sim/faults/outcomes.h). Empty or missing: the run did not have it.
+  std::vector<std::string> outcomes;
   // Of users' programs: an example of each kind (sim/machine/program_hazards.h).
   std::map<std::string, std::string> hazards;
   AbstractStates states;            // that the cluster was in

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <utility>
 
 #include "sim/machine/machine.h"
@@ -92,6 +93,14 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   if (config.script) {
     script.cores = config.script->cores;
     script.outside = config.script->outside;
+  }
+  for (const auto& [index, at_ns] : recording.delays | std::views::reverse) {
+    const auto entry = resolved.schedule.begin() + static_cast<std::ptrdiff_t>(index);
+    if (at_ns) {
+      entry->when = AtTime{*at_ns};
+    } else {
+      resolved.schedule.erase(entry);
+    }
   }
   resolved.schedule.insert(resolved.schedule.end(), recording.faults.begin(),
                            recording.faults.end());

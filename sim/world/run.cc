@@ -79,11 +79,12 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.marks = world.phases().Marks();
   result.states = world.States();
   result.sightings = world.Sightings();
-  result.operations = shared.operations.counts();
+  result.operations = world.Operations();
+  result.outcomes = world.Outcomes();
   result.clients = shared.client_statistics.Figures();
   result.warnings = WarningsOfScenario(scenario);
   if (!config.checks.invariants)
-    result.warnings.emplace_back("checks.invariants is false, so most checks are off");
+    result.warnings.emplace_back("checks.invariants is \"none\", so most checks are off");
   Programs* const programs = world.clients().programs();
   if (programs != nullptr) programs->Finish(result.warnings);
   if (!world.phases().is_in_chaos()) {
@@ -94,6 +95,7 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
           "budget forbids the faults");
     }
     ChaosOutcome outcome{world.phases().had_leader(), result.clients};
+    outcome.had_namespaces = !world.clients().awaits_namespaces();
     if (programs != nullptr) outcome.programs_ended_ns = programs->clients_ended_ns();
     for (std::string& warning : WarningsOfRun(config, outcome))
       result.warnings.push_back(std::move(warning));

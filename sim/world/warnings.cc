@@ -64,6 +64,8 @@ std::vector<std::string> WarningsOfRun(const RunConfig& config, const ChaosOutco
   if (config.script) return {};
   if (!outcome.had_leader)
     return {Cat("no leader was elected in the chaos phase: ", WhyNoLeader(config))};
+  if (!outcome.had_namespaces)
+    return {"the namespaces were not ready before time.horizon, so no client or fault started"};
   if (outcome.clients.empty() && config.has_programs())
     return {
         "no client read or wrote a key before time.horizon; a program must connect to "

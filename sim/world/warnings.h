@@ -17,6 +17,7 @@ std::vector<std::string> WarningsOfScenario(const Scenario& scenario);
 struct ChaosOutcome {
   bool had_leader = false;  // in the namespace "default"
   const FiguresByNamespace& clients;
+  bool had_namespaces = true;
   std::int64_t programs_ended_ns = INT64_MAX;  // when their last client exited
 };
 // Requires: the run has reached the end of its chaos phase.

@@ -143,13 +143,24 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
     if (shared_.trace.textual()) marks.Update(shared_);
     if (programs != nullptr && programs->AfterEvent()) phases_.EndChaos();
     bursts_.OnEvent(event);
-    scheduled_faults_.OnMarks();
+    clients_.AfterEvent();
+    scheduled_faults_.AfterEvent();
+    FollowScenario();
     aimed_faults_.AfterEvent(event);
     coverage_.OnEvent(event);
     if (sightings_) sightings_->EndEvent(event.at, phases_.is_in_chaos());
     after_event();
     shared_.edges.OnEvents(shared_.events);
   }
+  if (!switches_ && !shared_.verdicts.found()) outcomes_.Conclude();
+}
+
+void World::FollowScenario() {
+  if (switches_) return;
+  if (!chaos_net_ && injector_.is_frozen()) chaos_net_ = wire_.net().counts();
+  if (!phases_.have_final_checks_begun()) return outcomes_.AfterEvent();
+  switches_ = landmarks_.switches();
+  outcomes_.Conclude();
 }
 
 void World::PassBranches(const Event& last) {
@@ -166,9 +177,13 @@ void World::PassBranches(const Event& last) {
 
 bool World::DeferDuringSetup(const Event& fault) {
   const Programs* const programs = clients_.programs();
-  if (programs == nullptr || programs->have_clients_started() ||
-      fault.at < shared_.config.time.warm_up_ns)
-    return false;
+  const bool awaits_programs = programs != nullptr && !programs->have_clients_started() &&
+                               fault.at >= shared_.config.time.warm_up_ns;
+  // The schedule holds its own entries back.
+  const bool is_scheduled = fault.slot >= kFirstScheduledFault && fault.slot < kFirstAimedFault;
+  const bool awaits_namespaces =
+      clients_.awaits_namespaces() && !is_scheduled && !injector_.is_frozen();
+  if (!awaits_programs && !awaits_namespaces) return false;
   shared_.queue.Push(fault.at + Milliseconds(100).ns, fault);
   return true;
 }
@@ -215,7 +230,7 @@ bool World::Hand(const Event& event) {
 
 Counters World::Injected() const {
   Tally tally = shared_.injected;
-  const SimNet::Counts& net = wire_.net().counts();
+  const SimNet::Counts net = chaos_net_.value_or(wire_.net().counts());
   tally.Add("network.drop", net.lost);
   tally.Add("network.duplicate", net.doubled);
   tally.Add("network.reorder", net.reordered);
@@ -228,6 +243,12 @@ Counters World::Injected() const {
   Counters injected = tally.counts();
   for (std::string& name : ConfiguredFaults(shared_.config)) injected.try_emplace(std::move(name));
   return injected;
+}
+
+Counters World::Operations() const {
+  Tally tally = shared_.operations;
+  tally.Add("mode_switched", switches_.value_or(landmarks_.switches()));
+  return tally.counts();
 }
 
 // Zeros, too: what nothing came by was not checked.

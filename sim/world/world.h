@@ -48,6 +48,8 @@ class World {
   // What was injected and looked at, all parts together.
   Counters Injected() const;
   Counters Checked();
+  Counters Operations() const;
+  const std::vector<std::string>& Outcomes() const { return outcomes_.by_position(); }
   Counters AimedPairs() const { return aimed_faults_.Pairs(); }
   // The run so far as a scenario without chances. Requires: settings.resolve.
   RunConfig Resolved() const { return ResolveRun(shared_.config, *recording_, wire_); }
@@ -64,6 +66,8 @@ class World {
  private:
   bool Hand(const Event& event);
   bool DeferDuringSetup(const Event& fault);
+  // Keeps what the healing and the final checks do out of the scenario's counts and outcomes.
+  void FollowScenario();
   // Passes the branches before the next event. `last` is the one before.
   void PassBranches(const Event& last);
 
@@ -77,7 +81,8 @@ class World {
   Bursts bursts_;
   Injector injector_{shared_, wire_, machines_, clients_};
   RandomFaults random_faults_{shared_, wire_, machines_, injector_};
-  ScheduledFaults scheduled_faults_{shared_, injector_};
+  ActionOutcomes outcomes_{shared_, machines_, clients_};
+  ScheduledFaults scheduled_faults_{shared_, clients_, injector_, outcomes_};
   AimedFaults aimed_faults_{shared_, wire_, machines_, clients_, injector_, scheduled_faults_};
   Administrator administrator_;
   Phases phases_;
@@ -86,6 +91,8 @@ class World {
   std::optional<ProgramMonitor> program_monitor_;
   std::optional<LockClients> lock_clients_;
   std::optional<SightingRecorder> sightings_;
+  std::optional<SimNet::Counts> chaos_net_;  // once the chaos phase is over
+  std::optional<std::uint64_t> switches_;    // once the final checks have begun
   std::uint64_t retries_seen_ = 0;
   std::size_t next_branch_ = 0;
 };

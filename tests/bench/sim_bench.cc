@@ -19,7 +19,7 @@ constexpr const char* kBusy = R"({
   "format": 1,
   "about": "Five nodes and eight clients under every fault at once, for the benchmark.",
   "time": { "horizon": "20s", "quiet": { "every": "6s", "for": "1s" } },
-  "cluster": { "nodes": 5, "zones": 3, "extra_namespaces": 1,
+  "cluster": { "nodes": 5, "zones": 3, "extra_namespaces": 1, "late_namespaces": 1,
                "options": { "heartbeat": "50ms", "election_timeout": ["150ms", "300ms"], "snapshot_every": 200 } },
   "clocks": { "wall_offset": { "swarm": ["-400ms", "400ms"] }, "drift": { "swarm": ["-500ppm", "500ppm"] },
               "mono_drift": { "swarm": ["-500ppm", "500ppm"] },

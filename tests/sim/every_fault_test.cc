@@ -112,13 +112,16 @@ TEST(EveryFault, ScheduledIsReportedWithItsTrueEnd) {
     Observed seen = Observe(Cat(ExampleOf(spec), ",", kHeal));
     const std::string name = Cat("scheduled ", spec.name);
     const std::string line = InjectedLine(seen.result.injected);
-    const bool has_effect = spec.name != "heal" && spec.name != "restart";
+    // cli_outcomes_test.py says when a command takes effect.
+    const bool has_effect = seen.result.outcomes.at(0) == kTookEffect;
     EXPECT_EQ(seen.result.injected[Cat("scheduled.", spec.name)], has_effect ? 1u : 0u);
+    EXPECT_FALSE(has_effect && (spec.name == "heal" || spec.name == "restart"));
     if (no_faults.contains(spec.name) || std::holds_alternative<OperationAction>(spec.prototype)) {
       EXPECT_EQ(line, "");
       EXPECT_EQ(seen.bar_ends[name], Times());
       continue;
     }
+    EXPECT_TRUE(has_effect) << seen.result.outcomes.at(0);
     // Each sync that lies counts.
     EXPECT_TRUE(spec.name == "lying_sync" ? !line.empty() : line.starts_with("1 ")) << line;
     if (traits.ends == Ends::kAtRestart) {

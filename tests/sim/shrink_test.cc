@@ -19,7 +19,7 @@ namespace {
 constexpr const char* kScenario = R"({
   "format": 1, "about": "Something of everything.",
   "time": { "horizon": "6s" },
-  "cluster": { "nodes": 5, "namespaces": [{ "name": "orders" }], "options": { "heartbeat": "50ms", "election_timeout": ["150ms", "300ms"], "snapshot_every": 20 } },
+  "cluster": { "nodes": 5, "late_namespaces": 1, "namespaces": [{ "name": "orders" }], "options": { "heartbeat": "50ms", "election_timeout": ["150ms", "300ms"], "snapshot_every": 20 } },
   "clocks": { "wall_offset": { "swarm": ["-1s", "1s"] } },
   "network": { "loss": 0.05, "duplicate": 0.05, "reorder": 0.05, "corrupt": 0.01,
                "clog": { "mtbf": "3s" }, "swizzle": { "mtbf": "3s" },

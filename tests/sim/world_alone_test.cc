@@ -17,7 +17,7 @@ namespace {
 
 const char* const kBusy = R"({"format":1,"about":"Namespaces switch while clients write.",
   "time":{"horizon":"4s"},
-  "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+  "cluster":{"nodes":3,"late_namespaces":1,"namespaces":[{"name":"carts","mode":"eventual"}],
     "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"],"snapshot_every":20,"log_keep":0}},
   "network":{"latency":{"dist":"exp","min":"0.1ms","mean":"2ms","max":"100ms"},"loss":0.05,
     "partition":{"mtbf":"2s","mttr":"500ms"}},

@@ -20,7 +20,7 @@ struct Case {
 Scenario ScenarioOf(const Case& one, const std::string& chance) {
   return ParseScenario(
              R"({"format":1,"about":"Test.","time":{"horizon":"4s"},"cluster":{"nodes":3,
-        "namespaces":[{"name":"carts","mode":"eventual"}],"options":{"heartbeat":"50ms",
+        "late_namespaces":1,"namespaces":[{"name":"carts","mode":"eventual"}],"options":{"heartbeat":"50ms",
         "election_timeout":["150ms","300ms"],"snapshot_every":5,"log_keep":0,
         "snapshot_chunk_bytes":"40B"}},"network":{"latency":"3ms"},
         "workload":{"clients":1,"rate":"100/s","timeout":"100ms","ops":{"put":3,"get":1},

@@ -12,7 +12,7 @@ namespace {
 
 RunResult RunOf(const std::string& more, std::uint64_t seed = 1, int snapshot_every = 10'000) {
   const std::string text = absl::StrCat(R"({"format":1,"about":"Test.","time":{"horizon":"6s"},
-    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+    "cluster":{"nodes":3,"late_namespaces":1,"namespaces":[{"name":"carts","mode":"eventual"}],
       "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"],"log_keep":0,
                  "snapshot_every":)",
                                         snapshot_every, R"(}},

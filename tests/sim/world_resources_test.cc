@@ -111,7 +111,7 @@ TEST(Resources, LeadersAreRebalancedUnlessPinned) {
   const auto transfers = [&](const std::string& schedule) {
     const std::string settings =
         R"("time":{"horizon":"60s"},"workload":{"rate":"10/s","ops":{"put":1}},
-      "cluster":{"options":{"rebalance_every":"250ms"},"namespaces":[)";
+      "cluster":{"options":{"rebalance_every":"250ms"},"late_namespaces":1,"namespaces":[)";
     return Passing(absl::StrCat(settings, namespaces, "]},\"schedule\":[", schedule, "]"))
         .marks["transfer.for_balance"];
   };

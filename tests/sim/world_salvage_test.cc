@@ -55,7 +55,7 @@ std::vector<Disks> MomentsOfScenario(std::uint64_t seed, const std::string& text
 std::vector<Disks> MomentsOf(std::uint64_t seed, const std::string& operations) {
   const std::string text = R"({"format":1,"about":"Namespaces switch while nodes are partitioned.",
     "time":{"horizon":"4s"},
-    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+    "cluster":{"nodes":3,"late_namespaces":1,"namespaces":[{"name":"carts","mode":"eventual"}],
       "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"],"snapshot_every":20,"log_keep":5}},
     "network":{"latency":{"dist":"exp","min":"0.1ms","mean":"2ms","max":"100ms"},"loss":0.05,
       "partition":{"mtbf":"1s","mttr":"700ms"}},
@@ -344,7 +344,7 @@ std::uint64_t ExpectDrains(const Disk& disk) {
 TEST(LateSalvage, ANewClusterDrainsWheneverItIsForced) {
   const std::string text = R"({"format":1,"about":"Node 3 has late writes, and a slow snapshot.",
     "time":{"horizon":"4s"},
-    "cluster":{"nodes":3,"namespaces":[{"name":"carts","mode":"eventual"}],
+    "cluster":{"nodes":3,"late_namespaces":1,"namespaces":[{"name":"carts","mode":"eventual"}],
       "options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
     "disk":{"flush":"450ms"},
     "workload":{"clients":6,"stay":1,"timeout":"200ms","rate":"60/s","keys":24,"ops":{"put":60}},
