@@ -10,7 +10,7 @@ enum class ExitCode : int {
   kSafety = 1,
   kLiveness = 2,
   kNonDeterminism = 3,
-  kGate = 4,     // marks not reached, too many excused
+  kGate = 4,     // a missed requirement, or a warning with --strict
   kUnknown = 5,  // a checker ran out of budget
   kUsage = 64,   // bad command line, bad scenario
   kSimulatorBug = 70,

@@ -16,17 +16,17 @@ failures. The result does not depend on -j.
   -j N              worker processes (default: one per core)
   --shard I/N       do only the runs with i mod N = I, to spread a suite over machines; needs --first-seed; see merge
   --fail-fast       stop at the first failure
-  --strict          exit with code 4 if a run is excused or there is a warning, such as a fault that never happened
+  --strict          exit with code 4 if there is a warning, such as a scheduled action that never took effect
   --time-limit S    stop after S seconds of real time, with exit code 124
   --run-limit S     stop a single simulation after S seconds of real time (default 600)
   --json FILE       write the summary as JSON
-  --junit FILE      write every simulation as a JUnit test case
+  --junit FILE      write every simulation as a JUnit test case; the file has a failure unless the exit code is 0
   --shrink S        shrink the first failure of each kind with up to S seconds of work (default 30; 0 disables it).
                     Work is counted in events, so a busy machine takes longer and gives the same result
   --out DIR         write a directory for each kind of failure, with a report (story.txt), its page
                     (report.html), the smallest failing scenario (shrunk.json), traces, histories and test cases
                     (default: quorate-sim-failures, unless --shrink is 0)
-  --verbose         also print every fault, check and mark, and the coverage
+  --verbose         also print every fault, outcome of the schedule, check and mark, and the coverage
   --quiet, -q       print only failures and missed requirements (GATE)
   --ignore-check ID[,ID...]   count violations of these checks without failing; an ASSERT still ends its run
   --without PATH[,PATH...]    disable these faults in every run. PATH is a scenario key or group, such as
@@ -101,7 +101,7 @@ A failure is printed as a replay command, and written to --out as resolved.json,
   -j N, --example NAME, --fail-fast, --strict, --run-limit S, --json FILE, --junit FILE, --shrink S, --out DIR,
   --verbose, --quiet, --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
-Required marks, client bounds and the share of excused runs are not judged, because the runs are no fair sample.)",
+Required marks and client bounds are not judged, because the runs are no fair sample.)",
      R"(explore --time-limit 600 --corpus corpus
 explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --out failures)"},
     {"init", "[FILE] [--example NAME]", "write a scenario to start from",
@@ -122,7 +122,7 @@ The same file, seed and program give the same digest.
   --history FILE    write the clients' requests and replies, one JSON object per line
   --test FILE       write a GoogleTest case that replays the inputs on the engine alone; run it with tools/dev case
   --digest          print only the digest
-  --strict          exit with code 4 if the run is excused or passes with a warning
+  --strict          exit with code 4 if the run passes with a warning
   --verbose         print every counter
   --variation TEXT  the branches and redrawn settings of a run that explore found, as it prints them
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run)",
@@ -197,12 +197,12 @@ Quorate's JSON lines (replay --history), Jepsen's EDN or Porcupine's text format
 check store/latest/history.edn --budget 50000000)"},
     {"merge", "REPORT...", "combine the reports of a suite's shards",
      R"(Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE) or of an
-exploration. The output and exit code are those of the whole suite on one machine. Required marks, bounds, warnings
-and the share of excused runs are judged only here. Reports of different suites (seeds, commit, scenarios), missing or
-duplicate shards and inconsistent reports are refused.
+exploration. The output and exit code are those of the whole suite on one machine. Required marks, bounds and
+warnings are judged only here. Reports of different suites (seeds, commit, scenarios), missing or duplicate shards and
+inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
-  --strict          exit with code 4 if a run is excused or there is a warning
+  --strict          exit with code 4 if there is a warning
   --junit FILE      write every simulation as a JUnit test case
   --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed requirements (GATE))",

@@ -23,6 +23,11 @@ struct FaultGroup {
     return std::ranges::count(counters, counter) > 0 ||
            (fault_class != FaultClass::kNone && fault_class == TraitsOfFault(counter).fault_class);
   }
+  std::uint64_t CountOf(const Counters& injected) const {
+    std::uint64_t count = 0;
+    for (const auto& [name, times] : injected) count += times > 0 && Includes(name) ? times : 0;
+    return count;
+  }
 };
 
 std::vector<FaultGroup> FaultGroups() {
@@ -69,6 +74,24 @@ std::uint64_t CountIn(const Counters& counters, std::string_view name) {
 
 }  // namespace
 
+std::vector<std::string> CountFaults(const Counters& injected) {
+  std::vector<std::string> counts;
+  for (const FaultGroup& kind : FaultGroups()) {
+    if (const std::uint64_t count = kind.CountOf(injected); count > 0)
+      counts.push_back(Counted(count, kind.one, kind.many));
+  }
+  return counts;
+}
+
+bool IsFaultCounter(std::string_view counter) {
+  static constexpr std::string_view kOthers[] = {"disk.self_flush", "members.change",
+                                                 "process.image", "process.old_release",
+                                                 "process.other_settings"};
+  if (counter.starts_with("scheduled."))
+    return TraitsOfFault(counter).fault_class != FaultClass::kNone;
+  return !counter.starts_with("outside.") && !std::ranges::contains(kOthers, counter);
+}
+
 InjectedFaults InjectedFaultsOf(const Summary& summary) {
   const auto has_option = [&](std::string_view option) {
     return std::ranges::count(summary.origin().programs, option) > 0;
@@ -76,9 +99,7 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
   const Counters& operations = summary.operations();
   InjectedFaults faults;
   for (const FaultGroup& kind : FaultGroups()) {
-    std::uint64_t count = 0;
-    for (const auto& [name, times] : summary.injected()) count += kind.Includes(name) ? times : 0;
-    if (count > 0) {
+    if (const std::uint64_t count = kind.CountOf(summary.injected()); count > 0) {
       faults.injected.push_back(Counted(count, kind.one, kind.many));
     } else if (!kind.needs_services || has_option("--service")) {
       const bool has_remedy = !kind.option.empty() && !has_option(kind.option);

@@ -1,6 +1,7 @@
-// sim/cli/injected_faults.h — which faults a suite of users' programs has met, and which it has not, in plain words.
+// sim/cli/injected_faults.h — which faults a suite has met, and which it has not, in plain words.
 #pragma once
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "sim/cli/summary.h"
@@ -14,5 +15,9 @@ struct InjectedFaults {
 };
 
 InjectedFaults InjectedFaultsOf(const Summary& summary);
+// Only the faults of `InjectedFaults::injected`, for any run or suite.
+std::vector<std::string> CountFaults(const Counters& injected);
+// False for operators' commands, for what the healing does, and for events that any cluster has.
+bool IsFaultCounter(std::string_view counter);
 
 }  // namespace quorate::sim

@@ -42,6 +42,7 @@ std::string Difference(const ShardReport& one, const ShardReport& other) {
   for (std::size_t i = 0; i < a.files.size(); ++i) {
     const bool same = b.files[i].hash == a.files[i].hash &&
                       b.files[i].required_marks == a.files[i].required_marks &&
+                      b.files[i].schedule.size() == a.files[i].schedule.size() &&
                       b.files[i].marks_after_runs == a.files[i].marks_after_runs;
     if (!same) return Cat("a different text of scenario ", b.files[i].file);
   }
@@ -110,6 +111,8 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
     AddCounters(file.marks, more.files[i].marks);
     AddCounters(file.faults, more.files[i].faults);
     AddCounters(file.warnings, more.files[i].warnings);
+    for (std::size_t entry = 0; entry < file.schedule.size(); ++entry)
+      AddCounters(file.schedule[entry].outcomes, more.files[i].schedule[entry].outcomes);
     for (const auto& [kind, hazard] : more.files[i].hazards) file.hazards[kind].Add(hazard);
     for (const auto& [name, figures] : more.files[i].clients) file.clients[name].Add(figures);
     for (const auto& [name, gap] : more.files[i].longest_gaps) file.longest_gaps[name].Add(gap);
@@ -127,6 +130,8 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
   AddCounters(sum.checked, more.checked);
   AddCounters(sum.operations, more.operations);
   AddCounters(sum.ignored, more.ignored);
+  AddCounters(sum.known_limits, more.known_limits);
+  AddCounters(sum.known_losses, more.known_losses);
   AddCounters(sum.marks, more.marks);
   for (const auto& [state, step] : more.coverage.states()) sum.coverage.AddState(state, step);
   sum.coverage.AddPairs(more.coverage.pairs());

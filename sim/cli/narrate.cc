@@ -34,7 +34,6 @@ std::string TellEntry(std::string_view rest) {
     told += Cat(", ", key, " ", value.is_string() ? value.get<std::string>() : value.dump());
   }
   if (entry.contains("for")) told += Cat(", for ", entry["for"].get<std::string>());
-  if (who == "nobody") told += ": there is no leader, so it is skipped";
   return told;
 }
 
@@ -67,7 +66,9 @@ class Narrator {
     }
     if (who == "fault") return Say(TellFault(rest));
     if (who == "over") return Say(Cat(rest, " ends"));
-    if (who == "scheduled") return Say(Cat("as scheduled: ", TellEntry(rest)));
+    if (who == "scheduled" && rest.ends_with('}'))
+      return Say(Cat("as scheduled: ", TellEntry(rest)));
+    if (who == "scheduled" || who == "outcome") return Say(Cat("scheduled ", rest));
     if (who == "cut") return Say(Cat("  links are cut ", DescribeLinks(rest)));
     if (who == "members" || line.starts_with("the administrator"))
       return Say(names_.Substitute(line));
@@ -76,9 +77,9 @@ class Narrator {
   }
 
   void Violated(const Violation& violation) {
-    Say(Cat(violation.id, " is violated, at event ", violation.event, ": ",
-            CutText(names_.Substitute(violation.what), 400)));
-    if (const auto check = CheckOf(violation.id)) Say(Cat("  invariant: ", MeaningOf(*check)));
+    const std::optional<Check> check = CheckOf(violation.id);
+    Say(Cat(violation.id, " failed", check ? Cat(": ", FailureTextOf(*check)) : ""));
+    Say(Cat("  at event ", violation.event, ": ", CutText(names_.Substitute(violation.what), 400)));
   }
 
   std::string Text(Counters outcomes) const {

@@ -172,11 +172,23 @@ absl::Status CheckOutputs(const RunArgs& args) {
 }
 
 absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint64_t first_seed) {
-  if (!args.json.empty()) {
-    const absl::Status status = WriteText(args.json, RenderJson(summary, first_seed));
-    if (!status.ok()) return status;
+  absl::Status status;
+  if (!args.json.empty()) status = WriteText(args.json, RenderJson(summary, first_seed));
+  if (!args.junit.empty()) status.Update(WriteText(args.junit, RenderJUnit(summary)));
+  return status;
+}
+
+void FailJUnit(const std::string& path, const std::string& message) {
+  if (path.empty()) return;
+  std::error_code error;
+  if (fs::exists(path, error)) {
+    if (!fs::is_regular_file(path, error)) return;
+    std::string start(kXmlStart.size(), '\0');
+    std::ifstream in(path, std::ios::binary);
+    in.read(start.data(), std::ssize(start));
+    if (in.gcount() > 0 && start != kXmlStart) return;
   }
-  return args.junit.empty() ? absl::OkStatus() : WriteText(args.junit, RenderJUnit(summary));
+  WriteText(path, RenderJUnitOfError(message)).IgnoreError();  // the command reports that itself
 }
 
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,

@@ -27,6 +27,8 @@ absl::Status WriteText(const std::string& path, const std::string& text);
 absl::Status CheckOutputs(const RunArgs& args);
 // --json and --junit.
 absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint64_t first_seed);
+// Replaces an earlier JUnit report by one that fails with this message. Any other file is left alone: it may be an input.
+void FailJUnit(const std::string& path, const std::string& message);
 // One folder below `out` for each kind of failure: the scenario, its runs, trace, history, engine's case, story and page of
 // the first of them, made by `program`. Those that were there before and are not of this run are named
 // on standard error.

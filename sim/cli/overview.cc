@@ -9,13 +9,13 @@
 #include "sim/cli/injected_faults.h"
 #include "sim/cli/report.h"
 #include "sim/report/text.h"
-#include "sim/scenario/mark_table.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
 namespace {
 
 constexpr std::size_t kSuiteLines = 25;
+constexpr std::size_t kPassingSuiteLines = 10;
 constexpr std::size_t kMaxListedFindings = 5;  // or one of each kind, if that is more
 constexpr std::size_t kMaxListedWarnings = 3;
 constexpr std::size_t kMaxListedNamespaces = 3;
@@ -29,54 +29,48 @@ std::string Labelled(std::string label, std::string_view text) {
 
 bool HasPrograms(const Summary& summary) { return !summary.origin().programs.empty(); }
 
-std::string WrappedItems(const std::string& label, const std::vector<std::string>& items) {
-  std::string text;
-  std::string line;
-  for (const std::string& item : items) {
-    if (!line.empty() && kLabelWidth + line.size() + item.size() >= kWrapWidth)
-      text += Labelled(text.empty() ? label : "", std::exchange(line, "") + ";");
-    line += Cat(line.empty() ? "" : "; ", item);
-  }
-  return line.empty() ? "" : text + Labelled(text.empty() ? label : "", line);
+std::size_t LinesOf(const std::string& text) {
+  return static_cast<std::size_t>(std::ranges::count(text, '\n'));
 }
 
-std::uint64_t SumOf(const Counters& counters) {
-  std::uint64_t sum = 0;
-  for (const auto& [name, count] : counters) sum += count;
-  return sum;
-}
-
-std::size_t NonZeroOf(const Counters& counters) {
-  return static_cast<std::size_t>(std::count_if(counters.begin(), counters.end(),
-                                                [](const auto& one) { return one.second > 0; }));
-}
-
-// The counters that are not zero, wrapped.
-std::string CounterLines(const std::string& label, const Counters& counters,
+std::string WrappedItems(const std::string& label, const std::vector<std::string>& items,
                          std::size_t max_lines) {
   std::vector<std::string> lines;
-  std::size_t left = NonZeroOf(counters);
-  for (const auto& [name, count] : counters) {
-    if (count == 0) continue;
-    const std::string item = Cat(name, " ", Grouped(count));
-    if (!lines.empty() && kLabelWidth + lines.back().size() + item.size() < kWrapWidth) {
-      lines.back() += Cat(", ", item);
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    if (!lines.empty() && kLabelWidth + lines.back().size() + items[i].size() < kWrapWidth) {
+      lines.back() += Cat("; ", items[i]);
     } else if (lines.size() < max_lines) {
-      lines.push_back(item);
+      if (!lines.empty()) lines.back() += ";";
+      lines.push_back(items[i]);
     } else {
-      lines.back() += Cat(", and ", left, " more");
+      lines.back() += Cat("; and ", items.size() - i, " more");
       break;
     }
-    --left;
   }
   std::string text;
   for (const std::string& line : lines) text += Labelled(text.empty() ? label : "", line);
   return text;
 }
 
-std::string IgnoredLines(const Counters& ignored, const std::string& why, std::size_t max_lines) {
-  std::string text = CounterLines("ignored violations: ", ignored, max_lines);
-  if (!text.empty()) text.insert(text.size() - 1, Cat(" (", why, ")"));
+std::string FaultLines(const Counters& injected, std::size_t max_lines) {
+  const std::vector<std::string> faults = CountFaults(injected);
+  return faults.empty() ? Labelled("faults", "none") : WrappedItems("faults", faults, max_lines);
+}
+
+std::string IgnoredLine(const Counters& ignored) {
+  std::vector<std::string> items;
+  for (const auto& [id, count] : ignored) items.push_back(Cat(id, " ", Grouped(count)));
+  std::string text = WrappedItems("ignored violations: ", items, 1);
+  if (!text.empty()) text.insert(text.size() - 1, Cat(" ", kWhyIgnored));
+  return text;
+}
+
+// Each of the blocks, in their order, that still fits into `space` lines.
+std::string FitBlocks(const std::vector<std::string>& blocks, std::size_t space) {
+  std::string text;
+  for (const std::string& block : blocks) {
+    if (LinesOf(text) + LinesOf(block) <= space) text += block;
+  }
   return text;
 }
 
@@ -90,61 +84,62 @@ std::string FigureLines(const FiguresByNamespace& clients, std::size_t max_lines
   return text;
 }
 
-std::string WarningLines(const Summary& summary) {
-  std::vector<std::string> warnings = summary.Warnings();
-  const std::size_t listed =
-      kMaxListedWarnings + (summary.files().empty() ? 0 : summary.files()[0].hazards.size());
-  if (warnings.size() > listed) {
-    warnings[listed - 1] += Cat("; and ", warnings.size() - listed, " more, which --verbose lists");
-    warnings.resize(listed);
+// Requires: `max_lines` is not 0.
+std::string WarningLines(std::vector<std::string> warnings, std::size_t max_lines) {
+  if (warnings.size() > max_lines) {
+    warnings[max_lines - 1] +=
+        Cat("; and ", warnings.size() - max_lines, " more, which --verbose lists");
+    warnings.resize(max_lines);
   }
   std::string text;
   for (const std::string& warning : warnings) text += WarningLine(warning);
   return text;
 }
 
-std::vector<std::string> StatisticsOf(const Summary& summary) {
-  std::vector<std::string> lines = {
-      Labelled("events", Cat(Grouped(summary.events()), " in ", RenderSpan(summary.virtual_ns()),
-                             " of simulated time"))};
-  // The checks and marks are about Quorate, and the faults of programs have lines of their own.
-  if (!HasPrograms(summary)) {
-    const std::uint64_t faults = SumOf(summary.injected());
-    lines.push_back(Labelled("faults", faults == 0
-                                           ? "none"
-                                           : Cat(Grouped(faults), " of ",
-                                                 Counted(NonZeroOf(summary.injected()), "kind"))));
-    lines.push_back(Labelled(
-        "coverage",
-        Cat(Counted(NonZeroOf(summary.checked()), "check"), " evaluated, ", summary.marks().size(),
-            " of ", KnownMarks().size(), " marks reached; --verbose lists them")));
-  }
-  if (const Counters& aimed = summary.totals().aimed; !aimed.empty())
-    lines.push_back(Labelled("aimed", SummarizeAimedPairs(aimed)));
-  if (summary.twins() > 0) lines.push_back(Labelled("run twice", Grouped(summary.twins())));
-  lines.push_back(Labelled("digest", Render(summary.digest())));
-  return lines;
+std::string NotJudgedOverview(const Summary& summary) {
+  const std::vector<std::string> lines = summary.NotJudged();
+  if (lines.size() <= 1) return lines.empty() ? "" : NotJudgedLine(lines[0]);
+  if (summary.files().size() == 1)
+    return NotJudgedLine(Cat(lines[0], "; and ", lines.size() - 1, " more, which --verbose lists"));
+  return NotJudgedLine(Cat(Grouped(lines.size()), " required marks, bounds or scheduled actions",
+                           summary.origin().is_exploration ? "" : " need more seeds",
+                           "; --verbose lists them"));
 }
 
-// What a pass of users' programs rests on.
-std::string ScopeLines(const Summary& summary) {
-  if (!HasPrograms(summary) || summary.failures() > 0 || summary.runs().empty()) return "";
+// What a pass of users' programs rests on, in three blocks.
+std::vector<std::string> ScopeOf(const Summary& summary, std::size_t max_lines) {
+  if (!HasPrograms(summary) || summary.failures() > 0 || summary.runs().empty()) return {};
   const InjectedFaults faults = InjectedFaultsOf(summary);
-  return WrappedItems("injected", faults.injected.empty() ? std::vector<std::string>{"no fault"}
-                                                          : faults.injected) +
-         WrappedItems("not injected", faults.missing) +
-         WrappedItems("not possible", faults.impossible);
+  return {faults.injected.empty() ? Labelled("injected", "no fault")
+                                  : WrappedItems("injected", faults.injected, max_lines),
+          WrappedItems("not injected", faults.missing, max_lines),
+          WrappedItems("not possible", faults.impossible, (max_lines + 1) / 2)};
 }
 
-bool HasKnownLoss(const Finding& finding) { return !LossNamedIn(finding.what).empty(); }
+// The most important first.
+std::string StatisticsOf(const Summary& summary, std::size_t space) {
+  const std::string digest = Labelled("digest", Render(summary.digest()));
+  if (HasPrograms(summary)) {
+    std::vector<std::string> blocks = {FigureLines(summary.Clients(), 1), digest};
+    blocks.append_range(ScopeOf(summary, 2));
+    return FitBlocks(blocks, space);
+  }
+  const std::string faults = FaultLines(summary.injected(), 1);
+  const std::size_t namespaces = std::min(space - std::min(space, 2UZ), kMaxListedNamespaces);
+  const Counters& aimed = summary.totals().aimed;
+  const bool is_aimed = summary.files().size() == 1 && !aimed.empty();
+  return FitBlocks({faults, FigureLines(summary.Clients(), namespaces), digest,
+                    is_aimed ? Labelled("aimed", SummarizeAimedPairs(aimed)) : ""},
+                   space);
+}
 
-// The first failure of each kind, then the other failures, unknown runs, known losses and other excused runs.
+// The first failure of each kind, then the other failures, then the other findings.
 std::vector<const Finding*> ByImportance(const Summary& summary, std::size_t& kinds) {
   std::set<std::string> seen;
   std::vector<std::pair<int, const Finding*>> ranked;
   for (const Finding& finding : summary.findings()) {
-    const int rank = finding.severity == Severity::kExcused       ? (HasKnownLoss(finding) ? 3 : 4)
-                     : !IsFailure(finding.severity)               ? 2
+    if (finding.severity == Severity::kExcused) continue;  // a warning counts them
+    const int rank = !IsFailure(finding.severity)                 ? 2
                      : seen.insert(FingerprintOf(finding)).second ? 0
                                                                   : 1;
     ranked.emplace_back(rank, &finding);
@@ -167,13 +162,9 @@ std::string RenderResultLine(const Summary& summary) {
   const std::string runs = Counted(summary.runs().size(), "run");
   const ExitCode code = summary.exit_code();
   if (code == ExitCode::kPass) {
-    const auto has_hazards = [](const FileSummary& file) { return !file.hazards.empty(); };
-    const bool warns = !summary.shard() && std::ranges::any_of(summary.files(), has_hazards);
-    const auto losses = std::ranges::count_if(summary.findings(), HasKnownLoss);
-    const std::string verdict = losses == 0
-                                    ? Cat("PASS: no failure in ", runs)
-                                    : Cat("KNOWN LOSS: ", losses, " of ", runs,
-                                          " may have lost acknowledged writes; no other failure");
+    const std::string verdict =
+        Cat(summary.count(Severity::kExcused) == 0 ? "PASS" : "EXCUSED", ": no failure in ", runs);
+    const bool warns = !summary.Warnings().empty();
     return Labelled("result", Cat(verdict, warns ? ", but see the warnings" : ""));
   }
   const std::string why =
@@ -187,32 +178,32 @@ std::string RenderResultLine(const Summary& summary) {
 
 std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   std::string head = RenderResultLine(summary) + RenderCounts(summary, first_seed);
-  head += IgnoredLines(summary.ignored(), WhyIgnored(summary), 1);
-  std::string tail;
+  head += IgnoredLine(summary.ignored());
   const std::vector<std::string> gates = summary.MissedGates();
-  if (!gates.empty()) tail = GateLine(gates[0], gates.size() - 1);
-  tail += WarningLines(summary) + RenderEarlyEnd(summary);
+  std::string tail = gates.empty() ? "" : GateLine(gates[0], gates.size() - 1);
+  tail += NotJudgedOverview(summary) + RenderEarlyEnd(summary);
   std::size_t kinds = 0;
   const std::vector<const Finding*> findings = ByImportance(summary, kinds);
-  const auto lines_of = [](const std::string& text) {
-    return static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n'));
+  // Besides: the speed; with failures, leftovers, the start of shrinking, each kind, and the kinds beyond the limit.
+  const std::size_t besides = 1 + (kinds == 0 ? 0 : 3 + std::min(kinds, kMaxShrunkKinds));
+  const std::size_t limit =
+      summary.exit_code() == ExitCode::kPass ? kPassingSuiteLines : kSuiteLines;
+  const auto space_left = [&] {
+    return limit - std::min(besides + LinesOf(head) + LinesOf(tail), limit);
   };
-  // Besides: the speed and leftovers; with failures, the start of shrinking, each kind, and the kinds beyond the limit.
-  const std::size_t besides = 2 + (kinds == 0 ? 0 : 2 + std::min(kinds, kMaxShrunkKinds));
-  const std::size_t space =
-      kSuiteLines - std::min(besides + lines_of(head) + lines_of(tail), kSuiteLines - 2);
-  const std::size_t listed =
-      std::min({findings.size(), std::max(kinds, kMaxListedFindings), space - 1});
-  const std::vector<std::string> statistics = StatisticsOf(summary);
-  if (const std::size_t used = listed + 1 + statistics.size(); used <= space) {
-    head += JoinTexts(statistics, "");
-    head += FigureLines(summary.Clients(), std::min(space - used, kMaxListedNamespaces));
-  }
-  for (std::size_t i = 0; i < listed; ++i) head += FindingLines(summary, *findings[i]);
+  const std::size_t hazards = summary.files().empty() ? 0 : summary.files()[0].hazards.size();
+  tail +=
+      WarningLines(summary.Warnings(), std::clamp(space_left(), 1UZ, kMaxListedWarnings + hazards));
+  const std::size_t listed = std::min(
+      {findings.size(), std::max(kinds, kMaxListedFindings), std::max(space_left(), 2UZ) - 1});
+  std::string failures;
+  for (std::size_t i = 0; i < listed; ++i) failures += FindingLines(summary, *findings[i]);
   if (listed < findings.size())
-    head += Cat("… and ", Grouped(findings.size() - listed), " more; ",
-                summary.failures() > 0 ? "--quiet prints every failure\n" : "--json lists all\n");
-  return head + tail + ScopeLines(summary);
+    failures +=
+        Cat("… and ", Grouped(findings.size() - listed), " more; ",
+            summary.failures() > 0 ? "--quiet prints every failure\n" : "--json lists all\n");
+  tail.insert(0, failures);
+  return head + StatisticsOf(summary, space_left()) + tail;
 }
 
 }  // namespace
@@ -220,7 +211,8 @@ std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
 std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args) {
   if (args.quiet) return RenderBrief(summary);
   if (args.verbose)
-    return RenderTable(summary, first_seed) + RenderResultLine(summary) + ScopeLines(summary);
+    return RenderTable(summary, first_seed) + RenderResultLine(summary) +
+           JoinTexts(ScopeOf(summary, kSuiteLines), "");
   return RenderOverview(summary, first_seed);
 }
 
@@ -236,18 +228,14 @@ std::string RenderVerdict(const RunResult& result) {
          Labelled("digest", Render(result.digest)) + RenderWarnings(result);
 }
 
-std::string RenderActivity(const RunResult& result) {
-  std::string text;
-  if (result.violation)
-    text =
-        Labelled("found", CutText(Printable(GroupNames().Substitute(result.violation->what)), 400));
-  return text + IgnoredLines(result.ignored, WhyIgnored(result), 2) +
-         FigureLines(result.clients, kMaxListedNamespaces) +
-         CounterLines("aimed", result.aimed, 2) + CounterLines("faults", result.injected, 10) +
-         CounterLines("operations", WithPlainOutcomes(result.operations), 4) +
-         CounterLines("marks", result.marks, 17) +
-         Labelled("checks",
-                  Cat(NonZeroOf(result.checked), " evaluated; --verbose lists all counters"));
+std::string RenderPass(const RunResult& result, std::size_t max_lines) {
+  const std::string head = VerdictLine(result) + IgnoredLine(result.ignored);
+  const std::string tail = WarningLines(WarningsOfResult(result), max_lines - LinesOf(head));
+  return head +
+         FitBlocks({Labelled("digest", Render(result.digest)), FaultLines(result.injected, 1),
+                    FigureLines(result.clients, 1)},
+                   max_lines - LinesOf(head + tail)) +
+         tail;
 }
 
 }  // namespace quorate::sim

@@ -13,12 +13,14 @@ namespace quorate::sim {
 
 inline constexpr std::size_t kMaxShrunkKinds = 8;
 
-// The suite as `args` want it: only failures, everything, or an overview. That leaves space within 25 lines for what `run`
-// prints besides: its speed, and a line for each kind of failure that it shrinks.
+inline constexpr std::size_t kPassingReplayLines = 5;
+
+// The suite as `args` want it: only failures, everything, or an overview. That leaves space within 25 lines, or 10 for a
+// pass, for what `run` prints besides: its speed, and a line for each kind of failure that it shrinks.
 std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args);
 // The verdict, size and digest of one run: six lines at most, and its warnings.
 std::string RenderVerdict(const RunResult& result);
-// Its faults, operations and marks: 40 lines at most.
-std::string RenderActivity(const RunResult& result);
+// The most important lines about a run that has passed. Requires: `max_lines` is at least 3.
+std::string RenderPass(const RunResult& result, std::size_t max_lines);
 
 }  // namespace quorate::sim

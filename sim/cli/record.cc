@@ -14,16 +14,12 @@ void WorkerFields(T& self, auto& fields) {
   if constexpr (MaybeConst<T, RunRecord>) {
     fields(self.number, self.file, self.seed, self.end, self.how, self.result, self.variation);
   } else if constexpr (MaybeConst<T, RunResult>) {
-    fields(self.verdict, self.violation, self.excuse, self.certificate, self.events,
-           self.virtual_ns, self.digest.value, self.injected, self.checked, self.marks,
-           self.operations, self.ignored, self.states.clusters, self.states.nodes, self.clients,
-           self.warnings, self.hazards, self.sightings, self.aimed);
+    fields(self.verdict, self.violation, self.excuse, self.events, self.virtual_ns,
+           self.digest.value, self.injected, self.checked, self.marks, self.operations,
+           self.ignored, self.states.clusters, self.states.nodes, self.clients, self.warnings,
+           self.hazards, self.sightings, self.aimed, self.outcomes);
   } else if constexpr (MaybeConst<T, Violation>) {
     fields(self.id, self.what, self.event);
-  } else if constexpr (MaybeConst<T, Excuse>) {
-    fields(self.groups, self.voters, self.quorum, self.lost, self.since_event, self.since_ns);
-  } else if constexpr (MaybeConst<T, Damage>) {
-    fields(self.node, self.fault, self.event, self.at_ns);
   } else if constexpr (MaybeConst<T, ClientFigures>) {
     fields(self.requests, self.successes, self.latencies, self.longest_write_gap_ns,
            self.write_gap_sum_ns, self.runs_with_writes, self.failures);

@@ -39,7 +39,7 @@ enum class Severity : std::uint8_t {
   kSimulatorBug,
   kOutOfTime,
   kUnknown,
-  kExcused,
+  kExcused,  // only in the reports of release 0.6.0 and earlier
   kPass,
 };
 Severity SeverityOf(const RunRecord& record);

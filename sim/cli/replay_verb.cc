@@ -19,13 +19,15 @@ namespace {
 
 // Tracing is slow, so only a run that failed is repeated with it.
 std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const RunResult& result,
-                       const CliWorld& world) {
+                       const FileSummary& file, const CliWorld& world) {
   if (args.digest_only) return Render(result.digest) + "\n";
   const bool explains = result.violation && !args.trace;
-  return Cat(explains ? RunTraced(scenario, args.seed, world).FailureText() : "",
-             ScenarioLine(scenario, args.seed),
-             args.verbose ? RenderResult(result) : RenderVerdict(result),
-             args.verbose || explains ? "" : RenderActivity(result));
+  const std::string head = Cat(explains ? RunTraced(scenario, args.seed, world).FailureText() : "",
+                               ScenarioLine(scenario, args.seed));
+  if (args.verbose || (result.violation && !explains)) return head + RenderResult(result, file);
+  if (result.verdict != Verdict::kPass) return head + RenderVerdict(result);
+  // Besides: the scenario, and the note on the default seed.
+  return head + RenderPass(result, kPassingReplayLines - (args.announces_seed ? 2 : 1));
 }
 
 }  // namespace
@@ -55,6 +57,10 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
   const ClientBounds exceeded = ExceededWriteGaps(result.clients, scenario->client_bounds);
   for (const std::string& miss : MissedClientBounds(result.clients, exceeded))
     result.warnings.push_back(miss);
+  Summary summary({*scenario}, {}, 1);
+  summary.Add({.seed = args.seed, .result = result});
+  const FileSummary& file = summary.files().front();
+  result.warnings.append_range(WarningsOfSchedule(file));
   std::cout.flush();
   if (!args.history.empty()) {
     history.close();
@@ -65,7 +71,7 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
     test.close();
     if (!test) return Refuse(Cat(args.test, ": cannot be written"));
   }
-  std::fputs(TellReplay(args, *scenario, result, world).c_str(), stdout);
+  std::fputs(TellReplay(args, *scenario, result, file, world).c_str(), stdout);
   std::fflush(stdout);
   if (args.verify && *args.verify != result.digest) {
     std::fprintf(stderr,
@@ -75,8 +81,7 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
     return ExitCode::kNonDeterminism;
   }
   const ExitCode code = CodeOfRun(result);
-  const bool is_doubtful =
-      !result.warnings.empty() || !result.hazards.empty() || result.verdict == Verdict::kExcused;
+  const bool is_doubtful = !WarningsOfResult(result).empty();
   return code == ExitCode::kPass && args.strict && is_doubtful ? ExitCode::kGate : code;
 }
 

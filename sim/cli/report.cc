@@ -5,6 +5,7 @@
 #include "sim/cli/aimed_pairs.h"
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
+#include "sim/cli/injected_faults.h"
 #include "sim/cli/not_reached.h"
 #include "sim/report/text.h"
 #include "sim/scenario/hazard_kinds.h"
@@ -56,18 +57,31 @@ std::string RenderCounters(std::string_view title, const Counters& counters) {
   return text.empty() ? "" : Cat("\n", title, "\n", text);
 }
 
-constexpr const char* kLossMeaning = "acknowledged writes may be lost";
-constexpr std::string_view kDiskLostData =
-    "a disk lost data that it had reported durable, so the run is excused";
-
-std::string IgnoreOptionOrDataLoss(const Counters& injected) {
-  return Cat("--ignore-check names them",
-             injected.contains("promise.broken") ? Cat(", or ", kDiskLostData) : "");
+// Faults apart from the other things that a run injects.
+std::string RenderInjected(const Counters& injected) {
+  Counters faults;
+  Counters others;
+  for (const auto& counter : injected)
+    (IsFaultCounter(counter.first) ? faults : others).insert(counter);
+  return RenderCounters("injected", faults) + RenderCounters("commands and other events", others);
 }
 
-std::string RenderIgnored(const Counters& ignored, const std::string& why) {
-  if (ignored.empty()) return "";
-  return Cat(RenderCounters("ignored violations", ignored), "  (", why, ")\n");
+std::string RenderIgnored(const Counters& ignored) {
+  return RenderCounters(Cat("ignored violations ", kWhyIgnored), ignored);
+}
+
+std::string RenderOutcomes(const std::vector<FileSummary>& files) {
+  std::string text;
+  for (const FileSummary& file : files) {
+    if (file.runs == 0 || file.schedule.empty()) continue;
+    text += Cat("\noutcomes of the schedule of ", file.file, ", with their runs\n");
+    for (const auto& [entry, outcomes] : file.schedule) {
+      std::vector<std::string> items;
+      for (const auto& [outcome, runs] : outcomes) items.push_back(Cat(outcome, " (", runs, ")"));
+      text += Printable(Cat("  ", entry, ": ", JoinTexts(items, "; "))) + "\n";
+    }
+  }
+  return text;
 }
 
 std::string RenderClients(const FiguresByNamespace& clients) {
@@ -119,12 +133,39 @@ std::string Xml(std::string_view text) {
   return out;
 }
 
-void AddCase(std::string& xml, const std::string& file, const RunLine& run,
-             const std::string& inside) {
-  xml += Cat("    <testcase classname=\"", Xml(file), "\" name=\"",
-             SeedText(run.seed, run.variation), "\"");
-  xml += inside.empty() ? "/>\n" : Cat(">", inside, "</testcase>\n");
-}
+struct JUnitSuite {
+  struct Failure {
+    std::string type;
+    std::string message;
+    std::string text = {};
+  };
+
+  std::uint64_t tests = 0;
+  std::uint64_t failures = 0;
+  std::uint64_t skipped = 0;
+  std::string cases;
+  std::string output;
+
+  void AddCase(const std::string& file, const std::string& name, const std::string& inside) {
+    ++tests;
+    cases += Cat("    <testcase classname=\"", Xml(file), "\" name=\"", name, "\"",
+                 inside.empty() ? "/>\n" : Cat(">", inside, "</testcase>\n"));
+  }
+  void AddFailure(const std::string& file, const std::string& name, const Failure& failure) {
+    ++failures;
+    AddCase(file, name,
+            Cat("<failure type=\"", Xml(failure.type), "\" message=\"", Xml(failure.message), "\">",
+                Xml(failure.text), "</failure>"));
+  }
+  std::string Text() const {
+    return Cat(kXmlStart,
+               " version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite "
+               "name=\"quorate-sim\" tests=\"",
+               tests, "\" failures=\"", failures, "\" skipped=\"", skipped, "\">\n", cases,
+               output.empty() ? "" : Cat("    <system-out>", Xml(output), "</system-out>\n"),
+               "  </testsuite>\n</testsuites>\n");
+  }
+};
 
 // Of a shard: its own.
 std::uint64_t AskedFor(const Summary& summary) {
@@ -223,7 +264,7 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   if (summary.origin().is_exploration) text += ExploredLine(summary.runs());
   if (const std::optional<Shard>& shard = summary.shard()) {
     text += Cat("shard        ", shard->index, "/", shard->of,
-                ": marks and excused runs are judged by `quorate-sim merge` of all shards\n");
+                ": marks, bounds and warnings are judged by `quorate-sim merge` of all shards\n");
   }
   if (!summary.origin().options.empty()) {
     text += Cat("left out    ", OptionsText(summary.origin()), "\n");
@@ -235,23 +276,13 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
                                     {"unknown ", summary.count(Severity::kUnknown)}}) {
     if (count > 0) verdicts.push_back(Cat(name, count));
   }
-  if (!verdicts.empty()) text += Cat("verdicts     ", JoinTexts(verdicts, " · "), "\n");
-  const auto add = [&](const char* label, Exemption::Kind kind, const char* meaning) {
-    std::vector<std::string> limits;
-    for (const auto& [name, count] : LimitsMet(summary.findings(), kind))
-      limits.push_back(Cat(name, " ", count));
-    if (!limits.empty())
-      text += Cat(label, JoinTexts(limits, " · "), " (excused, but ", meaning, ")\n");
-  };
-  add("known losses ", Exemption::Kind::kLoss, kLossMeaning);
-  add("known limits ", Exemption::Kind::kLimit, "the data exists");
+  if (summary.count(Severity::kPass) < runs || summary.failures() > 0)
+    text += Cat("verdicts     ", JoinTexts(verdicts, " · "), "\n");
   return text;
 }
 
 std::string VerdictLine(const RunResult& result) {
-  const std::string_view loss = LossNamedIn(result.excuse);
-  return Cat("verdict      ", NameOf(result.verdict),
-             loss.empty() ? "" : Cat(", with the KNOWN LOSS ", loss, ": ", kLossMeaning), "\n");
+  return Cat("verdict      ", NameOf(result.verdict), "\n");
 }
 
 std::string RenderShrunk(const Finding& finding) {
@@ -284,27 +315,29 @@ std::string WarningLine(const std::string& warning) {
   return Cat("warning: ", Printable(warning), "\n");
 }
 
+std::string NotJudgedLine(const std::string& what) {
+  return Cat("not judged   ", Printable(what), "\n");
+}
+
 std::string GateLine(const std::string& gate, std::size_t others) {
   return Cat("GATE ", Printable(gate), " (a missed requirement of the suite",
              others == 0 ? "" : Cat("; and ", others, " more"), ")\n");
 }
 
+std::vector<std::string> WarningsOfResult(const RunResult& result) {
+  std::vector<std::string> warnings;
+  if (result.verdict == Verdict::kFail) return warnings;
+  for (const auto& [kind, example] : result.hazards)
+    warnings.push_back(Cat(MeaningOfHazard(kind), ": ", example));
+  warnings.append_range(result.warnings);
+  return warnings;
+}
+
 std::string RenderWarnings(const RunResult& result) {
   std::string text;
-  if (result.verdict == Verdict::kFail) return text;
-  for (const auto& [kind, example] : result.hazards)
-    text += WarningLine(Cat(MeaningOfHazard(kind), ": ", example));
-  for (const std::string& warning : result.warnings) text += WarningLine(warning);
+  for (const std::string& warning : WarningsOfResult(result)) text += WarningLine(warning);
   return text;
 }
-
-std::string WhyIgnored(const Summary& summary) {
-  if (std::ranges::count(summary.origin().options, "--ignore-check") == 0)
-    return std::string(kDiskLostData);
-  return IgnoreOptionOrDataLoss(summary.injected());
-}
-
-std::string WhyIgnored(const RunResult& result) { return IgnoreOptionOrDataLoss(result.injected); }
 
 std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
@@ -314,17 +347,18 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += Cat("simulated    ", RenderSpan(summary.virtual_ns()), "\n");
   if (summary.twins() > 0) text += Cat("run twice    ", Grouped(summary.twins()), "\n");
   text += Cat("digest       ", Render(summary.digest()), "\n");
-  text += RenderCounters("injected", summary.injected());
+  text += RenderInjected(summary.injected());
+  text += RenderOutcomes(summary.files());
   text += RenderCounters("checked", summary.checked());
   text += RenderCounters("client operations", WithPlainOutcomes(summary.operations()));
   text += RenderClients(summary.Clients());
-  text += RenderIgnored(summary.ignored(), WhyIgnored(summary));
+  text += RenderIgnored(summary.ignored());
   text += RenderMarks(summary);
   text += RenderCoverage(summary);
   text += RenderFeaturePairs(summary);
   text += RenderAimedPairs(summary.totals().aimed);
   text += RenderNotReached(summary);
-  // Failures first, so that excused runs cannot push them out of the table.
+  // Failures first, so that undecided runs cannot push them out of the table.
   std::vector<Finding> findings = summary.findings();
   std::stable_partition(findings.begin(), findings.end(),
                         [](const Finding& finding) { return IsFailure(finding.severity); });
@@ -340,10 +374,11 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   for (const std::string& gate : summary.MissedGates()) text += "\n" + GateLine(gate);
   text += "\n";
   for (const std::string& warning : summary.Warnings()) text += WarningLine(warning);
+  for (const std::string& line : summary.NotJudged()) text += NotJudgedLine(line);
   return text + RenderEarlyEnd(summary);
 }
 
-std::string RenderResult(const RunResult& result) {
+std::string RenderResult(const RunResult& result, const FileSummary& file) {
   std::string text = VerdictLine(result);
   if (result.violation) {
     text += Cat("checker      ", result.violation->id, "\nfound        ",
@@ -353,12 +388,13 @@ std::string RenderResult(const RunResult& result) {
   if (!result.excuse.empty()) text += Cat("because      ", result.excuse, "\n");
   text += Cat("events       ", Grouped(result.events), "\nsimulated    ",
               RenderSpan(result.virtual_ns), "\ndigest       ", Render(result.digest), "\n");
-  text += RenderCounters("injected", result.injected);
+  text += RenderInjected(result.injected);
+  text += RenderOutcomes({file});
   text += RenderAimedPairs(result.aimed);
   text += RenderCounters("checked", result.checked);
   text += RenderCounters("client operations", WithPlainOutcomes(result.operations));
   text += RenderClients(result.clients);
-  text += RenderIgnored(result.ignored, WhyIgnored(result));
+  text += RenderIgnored(result.ignored);
   text += RenderCounters("marks reached", result.marks);
   return text + RenderWarnings(result);
 }
@@ -366,35 +402,36 @@ std::string RenderResult(const RunResult& result) {
 std::string RenderJUnit(const Summary& summary) {
   std::map<std::uint64_t, const Finding*> by_run;
   for (const Finding& finding : summary.findings()) by_run[finding.number] = &finding;
-  std::uint64_t failures = 0;
-  std::uint64_t skipped = 0;
-  std::string cases;
+  JUnitSuite suite;
   for (const RunLine& run : summary.runs()) {
+    const std::string& file = summary.files()[run.file].file;
+    const std::string name = SeedText(run.seed, run.variation);
     const auto found = by_run.find(run.number);
-    std::string inside;
-    if (found != by_run.end() && IsFailure(found->second->severity)) {
-      ++failures;
-      const Finding& finding = *found->second;
-      inside = Cat("<failure type=\"", Xml(FingerprintOf(finding)), "\" message=\"",
-                   Xml(finding.what), "\">", Xml(ReplayLine(summary, finding)), "</failure>");
-    } else if (found != by_run.end()) {
-      ++skipped;
-      inside = Cat("<skipped message=\"", NameOf(found->second->severity), ": ",
-                   Xml(found->second->what), "\"/>");
+    if (found == by_run.end()) {
+      suite.AddCase(file, name, "");
+    } else if (const Finding& finding = *found->second; finding.severity == Severity::kExcused) {
+      ++suite.skipped;
+      suite.AddCase(file, name, Cat("<skipped message=\"excused: ", Xml(finding.what), "\"/>"));
+    } else {
+      suite.AddFailure(file, name,
+                       {FingerprintOf(finding), finding.what, ReplayLine(summary, finding)});
     }
-    AddCase(cases, summary.files()[run.file].file, run, inside);
   }
-  const std::vector<std::string> gates = summary.MissedGates();
-  for (const std::string& gate : gates) {
-    cases +=
-        Cat("    <testcase classname=\"suite\" name=\"gate\"><failure type=\"gate\" message=\"",
-            Xml(gate), "\"/></testcase>\n");
+  for (const std::string& gate : summary.MissedGates())
+    suite.AddFailure("suite", "gate", {"gate", gate});
+  if (std::string early = RenderEarlyEnd(summary); !early.empty()) {
+    early.pop_back();
+    suite.AddFailure("suite", "completion", {"incomplete", early});
   }
-  return Cat(
-      "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite name=\"quorate-sim\" "
-      "tests=\"",
-      summary.runs().size() + gates.size(), "\" failures=\"", failures + gates.size(),
-      "\" skipped=\"", skipped, "\">\n", cases, "  </testsuite>\n</testsuites>\n");
+  for (const std::string& warning : summary.Warnings()) suite.output += WarningLine(warning);
+  for (const std::string& line : summary.NotJudged()) suite.output += NotJudgedLine(line);
+  return suite.Text();
+}
+
+std::string RenderJUnitOfError(const std::string& message) {
+  JUnitSuite suite;
+  suite.AddFailure("suite", "completion", {"error", message});
+  return suite.Text();
 }
 
 }  // namespace quorate::sim

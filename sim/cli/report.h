@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sim/cli/summary.h"
 
@@ -27,22 +28,26 @@ std::string RenderEarlyEnd(const Summary& summary);
 // The counters of operations, without the words of a history.
 Counters WithPlainOutcomes(Counters operations);
 std::string WarningLine(const std::string& warning);
+std::string NotJudgedLine(const std::string& what);
 // A missed gate, with what that word means. `others`: how many more were missed and are not shown.
 std::string GateLine(const std::string& gate, std::size_t others = 0);
 // Those of a run that has not failed.
+std::vector<std::string> WarningsOfResult(const RunResult& result);
 std::string RenderWarnings(const RunResult& result);
 std::string VerdictLine(const RunResult& result);
-// Why violations were ignored.
-std::string WhyIgnored(const Summary& summary);
-std::string WhyIgnored(const RunResult& result);
+inline constexpr std::string_view kWhyIgnored = "(their checks are turned off)";
 // The table of --verbose. `first_seed` is where the seeds of the suite began.
 std::string RenderTable(const Summary& summary, std::uint64_t first_seed);
 // Everything of one run, for `replay --verbose`.
-std::string RenderResult(const RunResult& result);
+std::string RenderResult(const RunResult& result, const FileSummary& file);
 
 // In shard_report.cc, with its reader.
 std::string RenderJson(const Summary& summary, std::uint64_t first_seed);
+// It has a failure exactly if the summary's exit code is not 0.
 std::string RenderJUnit(const Summary& summary);
+// For a command that has no summary, or cannot deliver it.
+std::string RenderJUnitOfError(const std::string& message);
+inline constexpr std::string_view kXmlStart = "<?xml";
 
 // How many of something in a second, and how long it took: of spans in milliseconds.
 std::uint64_t PerSecond(std::uint64_t count, std::uint64_t ms);

@@ -12,7 +12,6 @@
 #include <system_error>
 #include <utility>
 
-#include "sim/check/exemptions.h"
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/file_order.h"
@@ -59,6 +58,7 @@ void ReportFields(T& self, auto& field) {
     field("marks", self.marks);
     field.Derived("clients", [&](auto&) { return ClientsJson(self.clients); });
     field("program_warnings", self.hazards, OmitIf(self.hazards.empty()));
+    field("schedule", self.schedule, OmitIf(self.schedule.empty()));
   } else if constexpr (MaybeConst<T, Finding>) {
     field("verdict", self.severity);
     field("checker", self.checker);
@@ -73,29 +73,17 @@ void ReportFields(T& self, auto& field) {
     field.Derived("replay", [&](auto& suite) { return ReplayLine(suite, self); });
     if (!self.variation.empty())
       field.Derived("variation", [&](auto&) { return Render(self.variation); });
-    if (const auto limits = LimitsNamedIn(self.what); !limits.empty())
-      field.Derived("known_limit", [&](auto&) { return std::string(limits.front()->name); });
-    if (const std::string_view loss = LossNamedIn(self.what); !loss.empty())
-      field.Derived("known_loss", [&](auto&) { return std::string(loss); });
+    field("known_limit", self.known_limit, OmitIf(self.known_limit.empty()));
+    field("known_loss", self.known_loss, OmitIf(self.known_loss.empty()));
     field("shrunk", self.shrunk, OmitIf(!self.shrunk));
-    field("certificate", self.certificate, OmitIf(!self.certificate));
   } else if constexpr (MaybeConst<T, RunSize>) {
     field("nodes", self.nodes);
     field("operations", self.operations);
     field("faults", self.faults);
     field("events", self.events);
-  } else if constexpr (MaybeConst<T, Excuse>) {
-    field("groups", self.groups);
-    field("voters", self.voters);
-    field("quorum", self.quorum);
-    field("lost", self.lost);
-    field("since_event", self.since_event);
-    field("since_ns", self.since_ns);
-  } else if constexpr (MaybeConst<T, Damage>) {
-    field("node", self.node);
-    field("fault", self.fault);
-    field("event", self.event);
-    field("at_ns", self.at_ns);
+  } else if constexpr (MaybeConst<T, EntryOutcomes>) {
+    field("entry", self.entry);
+    field("outcomes", self.outcomes);
   } else if constexpr (MaybeConst<T, MarkCount>) {
     field("runs", self.runs);
     field("times", self.times);
@@ -147,9 +135,8 @@ void SuiteFields(auto& totals, auto& extras, auto& field) {
   field("simulated_ns", totals.virtual_ns);
   field("digest", totals.digest);
   field.Derived("verdicts", VerdictsOfSuite);
-  field.Derived("known_limits", [](auto& suite) { return LimitsMet(suite.findings()); });
-  field.Derived("known_losses",
-                [](auto& suite) { return LimitsMet(suite.findings(), Exemption::Kind::kLoss); });
+  field("known_limits", totals.known_limits, kAlwaysWritten);
+  field("known_losses", totals.known_losses, kAlwaysWritten);
   field("injected", totals.injected);
   field("aimed", totals.aimed, OmitIf(totals.aimed.empty()));
   field("checked", totals.checked);
@@ -159,6 +146,7 @@ void SuiteFields(auto& totals, auto& extras, auto& field) {
   field("marks", totals.marks);
   field.Derived("missed_gates", [](auto& suite) { return suite.MissedGates(); });
   field.Derived("warnings", [](auto& suite) { return suite.Warnings(); });
+  field.Derived("not_judged", [](auto& suite) { return suite.NotJudged(); });
   field.Derived("clients", [](auto& suite) { return ClientsJson(suite.Clients()); });
   field.Derived("coverage", CoverageJson);
   field.Derived("not_reached", NotReachedJson);
@@ -183,6 +171,7 @@ void ShardFields(auto& totals, auto& extras, auto& field) {
     more("faults", file.faults);
     more("warnings", file.warnings);
     more("mark_shares", file.mark_shares);
+    more("schedule_after_runs", file.schedule_after_runs, OmitIf(file.schedule_after_runs == 1));
     more("longest_gaps", file.longest_gaps, OmitIf(file.longest_gaps.empty()));
   });
   field("run_twice", totals.twin_runs);

@@ -6,26 +6,96 @@
 #include <utility>
 
 #include "engine/base/wide.h"
-#include "sim/check/exemptions.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/report.h"
 #include "sim/scenario/fields.h"
 #include "sim/scenario/hazard_kinds.h"
 #include "sim/scenario/mark_table.h"
 #include "sim/scenario/text.h"
+#include "sim/scenario/units.h"
 
 namespace quorate::sim {
 namespace {
 
-constexpr std::uint64_t kExcusedCapFrom = 100;
-constexpr std::uint64_t kExcusedCapPercent = 2;
 constexpr std::uint64_t kRunsToExpectAFault = 10;
 constexpr std::uint64_t kLowSuccessPercent = 10;
+constexpr const char* kLeftOut = "the run left it out, because of `off` or too few nodes";
 
 // Not the counters of a fault's variants and consequences.
 bool IsFaultOfScenario(const std::string& name) {
-  return FindField(name) >= 0 || IsGroup(name) || name.starts_with("scheduled.") ||
-         name == "network.drop" || name == "clock.step" || name == "clock.freeze";
+  return FindField(name) >= 0 || IsGroup(name) || name == "network.drop" || name == "clock.step" ||
+         name == "clock.freeze";
+}
+
+std::string NameOfEntry(const ScheduleEntry& entry, std::size_t position) {
+  const AtTime* const at = std::get_if<AtTime>(&entry.when);
+  std::string when = at != nullptr ? Cat("at ", Render(Unit::kDuration, at->at_ns))
+                                   : Cat("on ", std::get<OnMark>(entry.when).mark);
+  std::erase(when, '"');
+  return Cat("schedule[", position, "] (", NameOf(entry.action), " ", when, ")");
+}
+
+// The entries that took effect in no run, grouped by their most common outcome. A run that fails ends early, so a file with
+// such runs has none.
+std::vector<std::pair<std::string, std::string>> IdleEntriesOf(const FileSummary& file) {
+  const auto has_failed = [](const auto& one) { return IsFailure(one.first) && one.second > 0; };
+  if (std::ranges::any_of(file.by_severity, has_failed)) return {};
+  std::vector<std::pair<std::string, std::string>> groups;
+  Counters counts;
+  for (const auto& [entry, outcomes] : file.schedule) {
+    if (outcomes.empty() || outcomes.contains(std::string(kTookEffect))) continue;
+    const std::string& reason = std::ranges::max_element(outcomes, {}, [](const auto& one) {
+                                  return one.first == kLeftOut ? 0 : one.second;
+                                })->first;
+    // Programs that end early have a warning of their own.
+    if (reason == kNeverDue && !file.warnings.empty()) continue;
+    if (counts[reason]++ == 0) groups.emplace_back(entry, reason);
+  }
+  for (auto& [entries, reason] : groups) {
+    if (const std::uint64_t more = counts.at(reason) - 1; more > 0)
+      entries += Cat(" and ", Counted(more, "more entry", "more entries"));
+  }
+  return groups;
+}
+
+// A share is rounded down when it is read.
+std::uint64_t RunsOfShare(const FileSummary& file, std::int64_t share) {
+  return static_cast<std::uint64_t>(
+      static_cast<Uint128>(file.runs) * static_cast<std::uint64_t>(share + 1) >> 32);
+}
+
+std::vector<std::string> NotJudgedOfFile(const FileSummary& file, const Origin& origin) {
+  std::vector<std::string> lines;
+  const bool has_gates =
+      !file.required_marks.empty() || !file.mark_shares.empty() || !file.client_bounds.empty();
+  if (file.runs == 0) {
+    if (has_gates || !file.schedule.empty()) lines.emplace_back("it got no run");
+    return lines;
+  }
+  const std::string runs = Counted(file.runs, "run");
+  const auto is_missing = [&](const std::string& mark) {
+    return !file.marks.contains(mark) && !IsRetiredMark(mark);
+  };
+  if (origin.is_exploration) {
+    if (has_gates) lines.emplace_back("an exploration judges no marks and no bounds");
+  } else {
+    for (const std::string& mark : file.required_marks) {
+      if (file.runs >= file.marks_after_runs || !is_missing(mark)) continue;
+      lines.push_back(Cat("the required mark \"", mark, "\" was not reached in ", runs,
+                          ", but marks.after_runs is ", file.marks_after_runs));
+    }
+    for (const auto& [mark, share] : file.mark_shares) {
+      if (share == 0 || RunsOfShare(file, share) > 0 || !is_missing(mark)) continue;
+      lines.push_back(Cat("the mark \"", mark, "\" was not reached in ", runs,
+                          ", but its marks.min_share is less than one run"));
+    }
+  }
+  if (file.runs >= file.schedule_after_runs) return lines;
+  for (const auto& [entries, reason] : IdleEntriesOf(file)) {
+    lines.push_back(Cat(entries, " had no effect in ", runs, " (", reason,
+                        "), but checks.schedule_after_runs is ", file.schedule_after_runs));
+  }
+  return lines;
 }
 
 std::vector<std::string> WarningsOfFile(const FileSummary& file) {
@@ -45,11 +115,10 @@ std::vector<std::string> WarningsOfFile(const FileSummary& file) {
     if (count.times > 0 || count.runs < kRunsToExpectAFault ||
         std::ranges::any_of(warnings, [&](const auto& one) { return one.starts_with(start); }))
       continue;
-    warnings.push_back(Cat(start, "ed in ", count.runs, " runs: ",
-                           fault.starts_with("scheduled.")
-                               ? "its mark was not reached, or it found nothing to do"
-                               : "it is too rare for time.horizon, or the budget forbids it"));
+    warnings.push_back(Cat(start, "ed in ", count.runs,
+                           " runs: it is too rare for time.horizon, or the budget forbids it"));
   }
+  warnings.append_range(WarningsOfSchedule(file));
   return warnings;
 }
 
@@ -63,9 +132,7 @@ std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
       missed.push_back(Cat("no run of ", file.runs, " reached the mark \"", mark, "\""));
   }
   for (const auto& [mark, share] : file.mark_shares) {
-    // A share is rounded down when it is read.
-    const auto needed = static_cast<std::uint64_t>(
-        static_cast<Uint128>(file.runs) * static_cast<std::uint64_t>(share + 1) >> 32);
+    const std::uint64_t needed = RunsOfShare(file, share);
     const std::uint64_t reached = file.marks.contains(mark) ? file.marks.at(mark).runs : 0;
     if (reached >= needed || IsRetiredMark(mark)) continue;
     missed.push_back(Cat(reached, " of ", file.runs, " runs reached the mark \"", mark,
@@ -79,7 +146,7 @@ void AddTo(Counters& sum, const Counters& more) {
 }
 
 Finding FindingOf(const RunRecord& record, Severity severity) {
-  Finding finding{record.number, record.file, record.seed, severity, "", "", 0, std::nullopt, ""};
+  Finding finding{record.number, record.file, record.seed, severity, "", ""};
   finding.variation = record.variation;
   switch (record.end) {
     case RunEnd::kFinished:
@@ -104,7 +171,6 @@ Finding FindingOf(const RunRecord& record, Severity severity) {
     finding.event = record.result.violation->event;
   } else {
     finding.what = record.result.excuse;
-    finding.certificate = record.result.certificate;
   }
   return finding;
 }
@@ -117,15 +183,17 @@ void HazardCount::Add(const HazardCount& more) {
   runs = sum;
 }
 
-Counters LimitsMet(const std::vector<Finding>& findings, std::optional<Exemption::Kind> kind) {
-  Counters limits;
-  for (const Finding& finding : findings) {
-    if (finding.severity != Severity::kExcused) continue;
-    for (const Exemption* const limit : LimitsNamedIn(finding.what)) {
-      if (kind.value_or(limit->kind) == limit->kind) ++limits[std::string(limit->name)];
-    }
+std::vector<std::string> WarningsOfSchedule(const FileSummary& file) {
+  if (file.runs < file.schedule_after_runs) return {};
+  std::vector<std::string> warnings;
+  for (const auto& [entries, reason] : IdleEntriesOf(file)) {
+    warnings.push_back(Cat(entries,
+                           file.runs == 1
+                               ? " had no effect"
+                               : Cat(" took effect in none of ", Grouped(file.runs), " runs"),
+                           ": ", reason));
   }
-  return limits;
+  return warnings;
 }
 
 std::string FingerprintOf(const Finding& finding) {
@@ -156,6 +224,9 @@ Summary::Summary(const std::vector<Scenario>& scenarios, Origin origin, std::uin
       file.mark_shares = scenario.mark_shares;
     file.client_bounds = scenario.client_bounds;
     file.marks_after_runs = static_cast<std::uint64_t>(scenario.marks_after_runs);
+    file.schedule_after_runs = static_cast<std::uint64_t>(scenario.schedule_after_runs);
+    for (std::size_t i = 0; i < scenario.schedule.size() && !scenario.script; ++i)
+      file.schedule.push_back({NameOfEntry(scenario.schedule[i], i)});
   }
 }
 
@@ -188,6 +259,10 @@ void Summary::Add(const RunRecord& record) {
     file.faults[name].times += times;
   }
   for (const std::string& warning : result.warnings) ++file.warnings[warning];
+  for (std::size_t i = 0; i < file.schedule.size() && record.end == RunEnd::kFinished; ++i) {
+    const bool is_drawn = i < result.outcomes.size() && !result.outcomes[i].empty();
+    ++file.schedule[i].outcomes[is_drawn ? result.outcomes[i] : kLeftOut];
+  }
   for (const auto& [kind, example] : result.hazards)
     file.hazards[kind].Add({1, record.number, record.seed, example});
   if (!totals_.origin.is_exploration) {
@@ -203,7 +278,7 @@ void Summary::Add(const RunRecord& record) {
 void Summary::AddTwinMismatch(const RunRecord& record, std::string what) {
   ++totals_.files[record.file].by_severity[Severity::kNonDeterminism];
   totals_.findings.push_back({record.number, record.file, record.seed, Severity::kNonDeterminism,
-                              "DETERMINISM", std::move(what), 0, std::nullopt, "", std::nullopt,
+                              "DETERMINISM", std::move(what), 0, "", std::nullopt,
                               record.variation});
 }
 
@@ -227,6 +302,10 @@ std::uint64_t Summary::failures() const {
 std::vector<std::string> Summary::Warnings() const {
   std::vector<std::string> warnings;
   if (totals_.shard) return warnings;
+  if (const std::uint64_t excused = count(Severity::kExcused); excused > 0) {
+    warnings.push_back(Cat("an earlier release excused ", Counted(excused, "run"),
+                           ", in which checks were off and writes may have been lost"));
+  }
   for (const FileSummary& file : totals_.files) {
     for (const auto& [kind, hazard] : file.hazards) {
       warnings.push_back(Cat(totals_.files.size() > 1 ? Cat(file.file, ": ") : "",
@@ -253,28 +332,24 @@ FiguresByNamespace Summary::Clients() const {
 std::vector<std::string> Summary::MissedGates() const {
   std::vector<std::string> missed;
   if (totals_.shard) return missed;
-  if (!totals_.origin.is_exploration) {
-    const auto excused = static_cast<std::uint64_t>(
-        std::ranges::count_if(totals_.findings, [](const Finding& finding) {
-          return finding.severity == Severity::kExcused && !finding.what.starts_with(kOverBudget);
-        }));
-    if (totals_.runs.size() >= kExcusedCapFrom &&
-        excused * 100 > totals_.runs.size() * kExcusedCapPercent) {
-      missed.push_back(Cat("excused: ", excused, " of ", totals_.runs.size(), " runs, more than ",
-                           kExcusedCapPercent, " %"));
-    }
-    for (const FileSummary& file : totals_.files) {
-      for (const std::string& miss : MissedGatesOfFile(file))
-        missed.push_back(Cat(file.file, ": ", miss));
-    }
+  for (const FileSummary& file : totals_.files) {
+    if (totals_.origin.is_exploration) break;
+    for (const std::string& miss : MissedGatesOfFile(file))
+      missed.push_back(Cat(file.file, ": ", miss));
   }
   if (!is_strict_) return missed;
-  if (const std::uint64_t excused = count(Severity::kExcused); excused > 0) {
-    missed.push_back(Cat("--strict: ", excused, " of ", Counted(totals_.runs.size(), "run"),
-                         " excused, so some checks did not apply"));
-  }
   for (const std::string& warning : Warnings()) missed.push_back(Cat("--strict: ", warning));
   return missed;
+}
+
+std::vector<std::string> Summary::NotJudged() const {
+  std::vector<std::string> lines;
+  if (totals_.shard) return lines;
+  for (const FileSummary& file : totals_.files) {
+    for (const std::string& line : NotJudgedOfFile(file, totals_.origin))
+      lines.push_back(Cat(file.file, ": ", line));
+  }
+  return lines;
 }
 
 ExitCode Summary::exit_code() const {

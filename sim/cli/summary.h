@@ -3,10 +3,9 @@
 // Model: records come in the order of their numbers; only sums and what went wrong are kept.
 //   Nothing in a summary depends on real time, on the machine, or on how many workers there were.
 //   The summary of one shard is that of its own runs; a merge of all shards (merge.h) is that of the suite.
-// Gates: excused runs at most 2 % (from 100 runs on); each mark that a file requires is reached by
-//   some run of that file (from its `marks.after_runs` on); `marks.min_share`; the bounds of `checks.clients`; if strict, no warning or excused run.
-//   Of a shard nothing is asked: its share of the runs
-//   need not reach what all of them must.
+// Gates: each mark that a file requires is reached by some run of that file (from its `marks.after_runs` on);
+//   `marks.min_share`; the bounds of `checks.clients`; if strict, no warning. Of a shard nothing is asked: its share of the
+//   runs need not reach what all of them must.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -30,19 +29,18 @@ struct Finding {
   std::uint64_t seed = 0;
   Severity severity = Severity::kPass;
   std::string
-      checker;  // "I-7"; "ASSERT", "CRASH", "TIME", "DETERMINISM"; empty if excused or unknown
+      checker;  // "I-7"; "ASSERT", "CRASH", "TIME", "DETERMINISM"; empty if it is no failure
   std::string what;
   std::uint64_t event = 0;
-  std::optional<Excuse> certificate{};  // if excused
-  std::string replay{};                 // the line that repeats it, if another machine told it
-  std::optional<RunSize> shrunk{};      // of the first of its kind: how small it became
+  std::string replay{};             // the line that repeats it, if another machine told it
+  std::optional<RunSize> shrunk{};  // of the first of its kind: how small it became
   Variation variation{};
+  std::string known_limit{};  // these two are only read from the reports of earlier releases
+  std::string known_loss{};
 };
 
 // Equal for failures of one kind: severity and checker; no seed, node or time.
 std::string FingerprintOf(const Finding& finding);
-// The excused runs, by the limits of the product that they have met (sim/check/exemptions.h); or by those of one kind.
-Counters LimitsMet(const std::vector<Finding>& findings, std::optional<Exemption::Kind> kind = {});
 
 struct MarkCount {
   std::uint64_t runs = 0;
@@ -70,6 +68,12 @@ struct LongestGap {
   }
 };
 
+// What became of one entry of a schedule.
+struct EntryOutcomes {
+  std::string entry;       // "schedule[1] (crash at 2s)"
+  Counters outcomes = {};  // runs, by RunResult::outcomes
+};
+
 struct FileSummary {
   std::string file;  // as it was named on the command line
   std::string path;  // from the root, so that a line with it works anywhere
@@ -85,10 +89,15 @@ struct FileSummary {
   std::map<std::string, MarkCount> faults;  // `runs`: in which it was configured
   Counters warnings;                        // the runs that gave each
   std::map<std::string, HazardCount> hazards;
+  std::vector<EntryOutcomes> schedule;  // empty for a resolved scenario, which is a record
+  std::uint64_t schedule_after_runs = 1;
   FiguresByNamespace clients;
   ClientBounds client_bounds;
   std::map<std::string, LongestGap> longest_gaps;  // of the namespaces that miss their bound
 };
+
+// For the entries of the schedule that took effect in no run; one line for each reason.
+std::vector<std::string> WarningsOfSchedule(const FileSummary& file);
 
 // Which program made the runs.
 struct Origin {
@@ -142,6 +151,8 @@ struct SuiteTotals {
   Counters checked;
   Counters operations;
   Counters ignored;
+  Counters known_limits;  // these two are only read from the reports of earlier releases
+  Counters known_losses;
   std::map<std::string, MarkCount> marks;
   CoverageTally coverage;
   // nullopt: merged from a shard report that has no record of them.
@@ -174,7 +185,7 @@ class Summary {
   // Fewer, because somebody interrupted.
   void set_interrupted() { totals_.interrupted = true; }
 
-  // Warnings and excused runs count as missed gates.
+  // Warnings count as missed gates.
   void set_strict() { is_strict_ = true; }
 
   // Mistakes of the programs, and then why the runs of a scenario may prove little; one line each. A shard has none.
@@ -183,6 +194,8 @@ class Summary {
   FiguresByNamespace Clients() const;
   // What the gates say, one line each; empty if all are met.
   std::vector<std::string> MissedGates() const;
+  // The requirements that are not met, but need more runs, or a fair sample, to count. One line each; a shard has none.
+  std::vector<std::string> NotJudged() const;
   ExitCode exit_code() const;
 
   const SuiteTotals& totals() const { return totals_; }

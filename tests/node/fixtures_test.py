@@ -394,7 +394,7 @@ class SimulatorCase(unittest.TestCase):
     def test_the_shrunk_file_replays(self):
         if self.release.name == '6523790':
             # Its format is under test, not its bug: it may pass, or fail for liveness as it did.
-            self.assertIn('mode.fenced', self.simulate('replay', self.release / 'shrunk.json', codes=(0, 2)))
+            self.assertIn('mode.fenced', self.simulate('replay', self.release / 'shrunk.json', '--verbose', codes=(0, 2)))
         else:
             self.assertIn('lost synced data', self.simulate('replay', self.release / 'shrunk.json', codes=(1,)))
 
@@ -422,7 +422,7 @@ class ResolvedCase(SimulatorCase):
         scenario = json.loads((self.release / 'resolved.json').read_text())
         scenario['script']['deviations'] = [one for one in scenario['script']['deviations'] if not one.get('drop')]
         (self.directory / 'lossless.json').write_text(json.dumps(scenario))
-        report = self.simulate('replay', 'lossless.json')
+        report = self.simulate('replay', 'lossless.json', '--verbose')
         for counter in ('ok.execute', 'ok.procedure', 'ok.watch', 'history.read_of_the_past', 'lease.expired_with_keys', 'watch.resumed',
                         'mode.became_strong', 'scheduled.crash'):
             self.assertIn(f' {counter} ', report)

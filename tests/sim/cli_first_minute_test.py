@@ -27,7 +27,7 @@ class FirstMinuteTest(unittest.TestCase):
         return done.stdout
 
     def test_the_standard_suite_needs_no_path(self) -> None:
-        self.assertRegex(self.simulate('run --seeds 4 --first-seed 1', max_lines=25), r'(?m)^result +PASS')
+        self.assertRegex(self.simulate('run --seeds 4 --first-seed 1', max_lines=10), r'(?m)^result +PASS')
         self.assertEqual(list(self.directory.iterdir()), [])
 
     def test_the_starter_scenario_passes_and_is_not_overwritten(self) -> None:
@@ -36,14 +36,14 @@ class FirstMinuteTest(unittest.TestCase):
         short = self.simulate('run starter.json --seeds 1 --first-seed 1')
         self.assertIn('leads namespace carts', short)
         self.assertGreater(len(self.simulate('run starter.json --seeds 1 --first-seed 1 --verbose', max_lines=1000)), len(short))
-        self.assertRegex(self.simulate('replay starter.json --seed 1'), r'(?m)^verdict +pass')
+        self.assertRegex(self.simulate('replay starter.json --seed 1', max_lines=5), r'(?m)^verdict +pass')
 
     def test_the_failing_example_is_found_shrunk_and_drawn(self) -> None:
         said = self.simulate('run --example lying_disk --seeds 10 --first-seed 1 --out out', code=1, max_lines=25)
         self.assertIn('out/safety-I-33/report.html', said)
         story = (self.directory / 'out/safety-I-33/story.txt').read_text()
-        self.assertRegex(story, r'(?s)^I-33 is violated: .*Needed faults:.*lying_sync.*crash.*\n> .* dies')
-        self.assertIn('I-33 is violated', (self.directory / 'out/safety-I-33/report.html').read_text())
+        self.assertRegex(story, r'(?s)^I-33 failed: .*Needed faults:.*lying_sync.*crash.*\n> .* dies')
+        self.assertIn('I-33 failed', (self.directory / 'out/safety-I-33/report.html').read_text())
         # The report describes the run that shrunk.json replays.
         again = self.simulate('report out/safety-I-33/shrunk.json --html again.html', code=1)
         self.assertIn(story[story.index('Steps that lead'):story.index('\nShrunk from')], again)
@@ -53,7 +53,7 @@ class FirstMinuteTest(unittest.TestCase):
         said = self.simulate('run --example lying_disk --seeds 1 --first-seed 3 --shrink 0', code=1)
         self.assertIn(' replay --example lying_disk --seed 3  #', said)
         self.assertIn('lost synced data in a crash', self.simulate('replay --example lying_disk --seed 3', code=1))
-        self.assertIn('I-33 is violated', self.simulate('report --example lying_disk --seed 3 --html page.html', code=1))
+        self.assertIn('I-33 failed', self.simulate('report --example lying_disk --seed 3 --html page.html', code=1))
         self.assertIn('needs one scenario', self.simulate('replay my.json --example lying_disk', code=64))
         self.assertIn('the examples are', self.simulate('replay --example none', code=64))
 

@@ -12,6 +12,7 @@
 
 #include "sim/cli/args.h"
 #include "sim/cli/merge.h"
+#include "sim/cli/overview.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shard_report.h"
 #include "sim/cli/summary.h"
@@ -60,16 +61,8 @@ RunRecord RecordOf(std::uint64_t number) {
     result.verdict = Verdict::kFail;
     result.violation = Violation{"I-7", "entry \"5\" <differs> & more ü", 9};
   } else if (number % 16 == 4) {
-    result.verdict = Verdict::kExcused;
-    result.excuse = "no quorum";
-    Excuse excuse;
-    excuse.groups = {kSystemGroup, GroupId(0)};
-    excuse.voters = {NodeId(1), NodeId(2), NodeId(3)};
-    excuse.quorum = 2;
-    excuse.lost = {{NodeId(2), "process.wipe", 5, -1}, {NodeId(3), "disk.corrupt_row", 8, 99}};
-    excuse.since_event = 8;
-    excuse.since_ns = 99;
-    result.certificate = excuse;
+    result.verdict = Verdict::kUnknown;
+    result.excuse = "out of budget";
   } else if (number % 16 == 9) {
     record.end = RunEnd::kCrashed;
     record.how = "signal 11";
@@ -122,13 +115,13 @@ std::string ErrorOf(const std::vector<std::string>& texts) {
   return std::string(MergeTexts(texts).status().message());
 }
 
-TEST(SuiteTable, ExcusedRunsDoNotDisplaceFailures) {
+TEST(SuiteTable, UndecidedRunsDoNotDisplaceFailures) {
   const std::string many = RenderTable(SummaryOf(200), kFirstSeed);
   EXPECT_NE(many.find("\nFAIL "), std::string::npos);
-  EXPECT_EQ(many.find("\nexcused: "), std::string::npos);
+  EXPECT_EQ(many.find("\nunknown: "), std::string::npos);
   const std::string few = RenderTable(SummaryOf(20), kFirstSeed);
-  ASSERT_NE(few.find("\nexcused: "), std::string::npos);
-  EXPECT_LT(few.rfind("\nFAIL "), few.find("\nexcused: "));
+  ASSERT_NE(few.find("\nunknown: "), std::string::npos);
+  EXPECT_LT(few.rfind("\nFAIL "), few.find("\nunknown: "));
 }
 
 TEST(Merge, AllShardsAreTheWholeByteForByte) {
@@ -181,7 +174,6 @@ Summary Calm(std::uint64_t seeds, bool with_mark, std::optional<Shard> shard) {
     record.end = RunEnd::kFinished;
     record.result.verdict = Verdict::kPass;
     record.result.violation.reset();
-    record.result.certificate.reset();
     if (!with_mark) record.result.marks.erase("figure8.shape");
     summary.Add(record);
   }
@@ -202,6 +194,25 @@ TEST(Gates, AreJudgedOnTheWholeAlone) {
     EXPECT_EQ(merged.exit_code(), with_mark ? ExitCode::kPass : ExitCode::kGate);
     EXPECT_EQ(merged.MissedGates(), Calm(80, with_mark, std::nullopt).MissedGates());
   }
+}
+
+TEST(Merge, ARunThatAnEarlierReleaseExcusedIsNoPass) {
+  Json json = Json::parse(RenderJson(Calm(2, true, Shard{0, 1}), kFirstSeed));
+  json["files"][0]["verdicts"] = {{"excused", 1}};
+  json["known_losses"] = {{"unheard-copy", 1}};
+  json["findings"] = Json::parse(R"([{"verdict": "excused", "checker": "", "what": "an old disk",
+      "event": 0, "seed": 700, "number": 0, "replay": "x", "known_loss": "unheard-copy"}])");
+  const absl::StatusOr<SuiteTotals> totals = MergeTexts({json.dump()});
+  ASSERT_TRUE(totals.ok()) << totals.status();
+  Summary merged(*totals);
+  const Json report = Json::parse(RenderJson(merged, kFirstSeed));
+  EXPECT_EQ(report["verdicts"].dump(), R"({"excused":1,"pass":1})");
+  EXPECT_EQ(report["known_losses"], json["known_losses"]);
+  EXPECT_EQ(report["findings"][0]["known_loss"], "unheard-copy");
+  EXPECT_FALSE(RenderSuite(merged, kFirstSeed, {}).contains("PASS"));
+  EXPECT_EQ(merged.exit_code(), ExitCode::kPass);
+  merged.set_strict();
+  EXPECT_EQ(merged.exit_code(), ExitCode::kGate);
 }
 
 TEST(Merge, WhatWasStoppedEarlyStays) {
@@ -281,7 +292,6 @@ TEST(Brief, MissedMarksAreSaidAmongTheFailures) {
   EXPECT_EQ(RenderBrief(Calm(80, false, Shard{0, 2})), "") << "a shard is not judged by them";
   const std::string both = RenderBrief(SummaryOf(150));
   EXPECT_EQ(both.rfind("FAIL safety I-7", 0), 0u) << both;
-  EXPECT_NE(both.find("\nGATE excused: "), std::string::npos) << both;
 }
 
 TEST(Merge, ShardsOfDifferentSuitesAreTold) {
@@ -326,8 +336,8 @@ TEST(ShardReport, EveryMemberIsNeededAndOfItsKind) {
   const Json whole = Json::parse(TextOf(40, 1, 2));
   // Written for people, and made anew.
   const std::set<std::string> made_anew = {
-      "exit_code",   "known_limits",  "verdicts", "missed_gates", "coverage",
-      "not_reached", "feature_pairs", "warnings", "clients",      "known_losses"};
+      "exit_code",     "known_limits", "verdicts", "missed_gates", "coverage",  "not_reached",
+      "feature_pairs", "warnings",     "clients",  "known_losses", "not_judged"};
   for (const auto& [name, value] : whole.items()) {
     if (made_anew.contains(name) || name == "quorate_sim" || name == "shard") continue;
     Json without = whole;

@@ -29,17 +29,17 @@ void ExpectSays(const std::string& story, const std::string& line) {
   EXPECT_NE(story.find(line), std::string::npos) << "\"" << line << "\" in:\n" << story;
 }
 
-TEST(Story, AViolationIsItsLastLineWithWhatShouldHold) {
+TEST(Story, AViolationComesLastAndSaysWhatWentWrong) {
   const std::string story =
       Told("1 0.500000000 n1 boots, boot 1\n9 2.250000000 n2 dies, write 3 survives\n",
            Violation{"I-1", "n1 and n2 lead in term 4", 9});
   const std::size_t dies = story.find("2.250 s  n2 dies");
   const std::size_t violated =
-      story.find("2.250 s  I-1 is violated, at event 9: n1 and n2 lead in term 4");
+      story.find("2.250 s  I-1 failed: two nodes led a group in the same term\n");
   EXPECT_NE(dies, std::string::npos);
   EXPECT_NE(violated, std::string::npos) << story;
   EXPECT_LT(dies, violated);
-  ExpectSays(story, "invariant: ");
+  ExpectSays(story, "at event 9: n1 and n2 lead in term 4");
 }
 
 TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
@@ -98,7 +98,7 @@ TEST(Story, OfALongOneTheMiddleIsLeftOut) {
   const std::string story = Told(trace, Violation{"I-1", "two lead", 7});
   ExpectSays(story, "boot 0\n");
   ExpectSays(story, "boot 999\n");
-  ExpectSays(story, "I-1 is violated");
+  ExpectSays(story, "I-1 failed");
   ExpectSays(story, "602 lines omitted\n");
 }
 
@@ -120,7 +120,7 @@ TEST(Story, OrderedFaultsHaveNodesDurationsAndEnds) {
   settings.trace_to = &trace;
   const RunResult result = RunOnce(*scenario, Draw(*scenario, 3), 3, settings);
   const std::string story = Told(trace.str(), result.violation);
-  ExpectSays(story, "as scheduled: pause, for 20ms: there is no leader, so it is skipped\n");
+  ExpectSays(story, "0.001 s  scheduled pause had no effect: there was no leader\n");
   ExpectSays(story, "2.000 s  as scheduled: pause n2, for 250ms\n");
   ExpectSays(story, "2.250 s  scheduled pause n2 ends\n");
   ExpectSays(story, "3.000 s    links are cut between n3 n4 n5 | n1 n2\n");

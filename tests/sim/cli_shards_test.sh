@@ -79,7 +79,7 @@ equal 'a crash' 70 2 --seeds 3 --first-seed 130
 # A mark that is required and that one run alone reaches: no shard fails for it, nor does the whole.
 equal 'a mark of one run' 0 4 --seeds 52 --first-seed 4248
 for i in 0 1 2 3; do [ "$(cat shard-$i.code)" -eq 0 ] || fail "shard $i fails for a mark of another one"; done
-says shard-0.txt 'shard        0/4: marks and excused runs are judged by `quorate-sim merge`'
+says shard-0.txt 'shard        0/4: marks, bounds and warnings are judged by `quorate-sim merge`'
 # One that no run reaches: the whole fails, and no shard by itself.
 equal 'a mark of no run' 4 4 --seeds 52 --first-seed 548
 for i in 0 1 2 3; do [ "$(cat shard-$i.code)" -eq 0 ] || fail "shard $i judges a mark"; done

@@ -148,7 +148,6 @@ expect 2 liveness run scenarios/one.json --seeds 1 --first-seed 17
 says out "FAIL liveness LIVE-1: no leader within the bound | $sim replay $work/scenarios/one.json --seed 17"
 
 expect 5 unknown run scenarios/one.json --seeds 1 --first-seed 29; says out 'out of budget'
-expect 0 excused run scenarios/one.json --seeds 1 --first-seed 23; says out 'excused 1'
 expect 70 crash run scenarios/one.json --seeds 3 --first-seed 30
 says out 'FAIL crash CRASH: the process was killed by signal 11'
 says out 'pass 2'
@@ -158,7 +157,7 @@ expect 70 exit run scenarios/one.json --seeds 1 --first-seed 41; says out 'the p
 expect 3 twin run always.json --seeds 1 --first-seed 43
 says out 'FAIL non-determinism DETERMINISM'
 says out 'event 2 is the first to differ: "2 0.000000500 gets 85" and "2 0.000000500 gets 170"'
-expect 0 'equal twins' run always.json --seeds 5 --first-seed 0; says out 'run twice    5'
+expect 0 'equal twins' run always.json --seeds 5 --first-seed 0 --verbose; says out 'run twice    5'
 expect 124 'one run too long' run scenarios/one.json --seeds 3 --first-seed 46 --run-limit 1
 says out 'stopped after 1 s'
 expect 124 'all too long' run scenarios/one.json --seeds 2 --first-seed 47 --time-limit 1; says out 'OUT OF TIME'
@@ -166,7 +165,7 @@ expect 4 'mark' run scenarios/two.json --seeds 52 --first-seed 548
 says out 'GATE scenarios/two.json: no run of 52 reached the mark "figure8.shape"'
 expect 4 'mark, quietly' run scenarios/two.json --seeds 52 --first-seed 548 -q
 [ "$(cat out)" = 'GATE scenarios/two.json: no run of 52 reached the mark "figure8.shape" (a missed requirement of the suite)' ] || fail 'said quietly, too'
-expect 0 'too few runs for marks' run scenarios/two.json --seeds 49 --first-seed 548
+expect 0 'too few runs for marks' run scenarios/two.json --seeds 49 --first-seed 548; says out 'not judged   scenarios/two.json'
 expect 1 quoted run 'with space.json' --seeds 1 --first-seed 13; says out "replay '$work/with space.json' --seed 13"
 (cd / && eval "$(sed -n 's/^FAIL .* | //p' "$work/out")" >"$work/again" 2>&1); says again 'I-7'
 expect 1 quiet run scenarios/one.json --seeds 20 --first-seed 1 -q

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A run that proves little gets a warning, an excused run names its reason, and a suite reports what its clients got.
+"""A run that proves little gets a warning, and a suite reports what its clients got.
 
 usage: cli_verdicts_test.py QUORATE_SIM
 """
@@ -11,7 +11,6 @@ import tempfile
 import unittest
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
-KNOWN_LOSSES = pathlib.Path(__file__).resolve().parent / 'known_losses'
 MS = 1_000_000
 ZONES = [{'name': 'near', 'nodes': [1, 2], 'clients': 0, 'latency': {'far': '20ms'}}, {'name': 'far', 'nodes': [3]}]
 WRITES = {'clients': 4, 'rate': '40/s', 'ops': {'put': 1}}
@@ -34,58 +33,6 @@ class VerdictsTest(unittest.TestCase):
         self.simulate(f'run s.json --seeds {seeds} --first-seed 1 --json report.json', code)
         return json.loads((self.directory / 'report.json').read_text())
 
-    def test_namespaces_can_be_created_without_the_invariants(self):
-        self.write(cluster={'namespaces': [{'name': 'carts'}, {'name': 'users'}]}, checks={'invariants': 'none'})
-        self.assertEqual(self.report()['verdicts'], {'pass': 3})
-
-    def test_a_client_survives_the_result_of_another_request_after_data_loss(self):
-        scenario = pathlib.Path(__file__).resolve().parents[2] / 'scenarios/nightly/over_budget.json'
-        (self.directory / 's.json').write_bytes(scenario.read_bytes())
-        self.assertRegex(self.simulate('replay s.json --seed 932195286'), 'verdict +excused')
-
-    def test_a_loss_that_needs_two_faults_is_attributed_to_them(self):
-        for name in ('last_copy_behind_an_older_hole', 'only_state_past_the_cut_is_unreadable',
-                     'sole_member_with_old_origin_logs'):
-            with self.subTest(name):
-                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
-                self.assertRegex(self.simulate('replay s.json'), 'verdict +excused')
-
-    def test_a_follower_on_a_lost_branch_takes_a_lower_snapshot(self):
-        for name in ('restored_leader_with_an_empty_state', 'lost_branch_takes_a_lower_eventual_snapshot'):
-            with self.subTest(name):
-                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
-                self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
-
-    def test_the_cluster_serves_again_after_most_voters_were_restored(self):
-        for name in ('only_a_learner_has_the_compacted_writes', 'recovery_beside_a_lost_branch', 'only_a_learner_knows_the_later_terms'):
-            with self.subTest(name):
-                (self.directory / 's.json').write_bytes((KNOWN_LOSSES / f'{name}.json').read_bytes())
-                self.assertRegex(self.simulate('replay s.json'), r'(?s)verdict +excused.*old_disk\.cluster_served_again')
-        (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'most_disks_restored.json').read_bytes())
-        self.assertIn('most-disks-old', self.report(seeds=40)['known_losses'])
-
-    def test_restored_voters_campaign_although_their_learners_keep_leading(self):
-        (self.directory / 's.json').write_bytes((KNOWN_LOSSES / 'old_voters_campaign_between_their_learners.json').read_bytes())
-        self.assertIn('most-disks-old', self.report(seeds=20)['known_losses'])
-
-    def test_a_restored_sole_voter_takes_the_state_of_a_learner_or_a_former_member(self):
-        scenario = json.loads((KNOWN_LOSSES / 'sole_voter_is_outside_the_cut.json').read_text())
-        demotion = scenario['schedule'][-1]
-        del demotion['learners']
-        for change in {'learners': [1, 2]}, {'learners': [1], 'removed': [2]}, {'removed': [1, 2]}:
-            with self.subTest(change):
-                scenario['schedule'][-1] = demotion | change
-                (self.directory / 's.json').write_text(json.dumps(scenario))
-                self.assertIn('most-disks-old', self.report(seeds=20)['known_losses'])
-
-    def test_a_leader_with_an_empty_state_commits_while_the_restored_node_is_down(self):
-        scenario = json.loads((KNOWN_LOSSES / 'restored_leader_with_an_empty_state.json').read_text())
-        scenario['time']['horizon'] = '20s'
-        scenario['schedule'] += [{'at': '1199ms', 'do': 'crash', 'node': 1, 'for': '18s'},
-                                 {'at': '1300ms', 'do': 'crash', 'node': 2, 'keep': {'map': 0}, 'for': '5ms'}]
-        (self.directory / 's.json').write_text(json.dumps(scenario))
-        self.assertRegex(self.simulate('replay s.json --trace'), r'(?m)^\d+ [1-9]\.\d+ n2 +g0 leader .* commit 3 ')
-
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
         for cause, keys in {
@@ -104,10 +51,9 @@ class VerdictsTest(unittest.TestCase):
                     self.simulate(f'{command} --strict', code=4)
 
     def test_a_fault_that_no_run_has_injected_gets_a_warning(self):
-        self.write(process={'crash': {'mtbf': '1h'}},
-                   schedule=[{'on': {'mark': 'mode.fenced'}, 'do': 'pause', 'node': 1, 'for': '1s'}])
+        self.write(process={'crash': {'mtbf': '1h'}})
         self.assertEqual([warning.split(':')[1] for warning in self.report(seeds=10)['warnings']],
-                         [' process.crash never happened in 10 runs', ' scheduled.pause never happened in 10 runs'])
+                         [' process.crash never happened in 10 runs'])
 
     def test_faults_that_happen_give_no_warning(self):
         self.write(cluster={'nodes': 1}, process={'crash': {'mtbf': '2s'}}, budget={'down': 'all'})
@@ -122,33 +68,7 @@ class VerdictsTest(unittest.TestCase):
             self.assertEqual('warning: history.edn: 2 of 3' in self.simulate('check history.edn'), code == 4)
             self.simulate('check history.edn --strict', code)
 
-    def test_an_excused_run_names_its_reason(self):
-        self.write(schedule=[{'at': '2s', 'do': 'wipe', 'node': node, 'for': '100ms'} for node in (1, 2)])
-        self.assertRegex(self.simulate('run s.json --seeds 2 --first-seed 1'), '(?m)^excused: no quorum of 2 out of 3')
-
-    def test_an_excused_run_whose_data_exists_is_counted_by_its_limit(self):
-        for nodes, limits in (((1, 2), {'lost-quorum': 2}), ((1, 2, 3), {})):
-            self.write(schedule=[{'at': '2s', 'do': 'wipe', 'node': node, 'for': '100ms'} for node in nodes], workload={'clients': 0})
-            report = self.report(seeds=2)
-            self.assertEqual((report['verdicts'], report['known_limits']), ({'excused': 2}, limits))
-            self.assertEqual(report['findings'][0].get('known_limit'), next(iter(limits), None))
-            self.assertEqual('known limits lost-quorum 2' in self.simulate('run s.json --seeds 2 --first-seed 1'), bool(limits))
-
-    def test_a_known_loss_is_named_and_is_no_plain_pass(self):
-        # Node 3 first meets node 2, which has not heard it since the copy.
-        self.write(cluster={'options': {'heartbeat': '50ms', 'election_timeout': ['150ms', '300ms']}}, budget={'over_budget': True},
-                   workload={'clients': 3, 'rate': '60/s', 'keys': 5}, schedule=[
-            {'at': '700ms', 'do': 'transfer', 'to': 1}, {'at': '1s', 'do': 'image', 'node': 3},
-            {'at': '900ms', 'do': 'isolate', 'node': 2, 'for': '2100ms'}, {'at': '3s', 'do': 'crash', 'node': 1, 'for': '1s'},
-            {'at': '3s', 'do': 'old_image', 'node': 3, 'for': '50ms'}])
-        report = self.report(seeds=1)
-        self.assertEqual((report['known_losses'], report['findings'][0]['known_loss']), ({'unheard-copy': 1}, 'unheard-copy'))
-        said = self.simulate('run s.json --seeds 1 --first-seed 1')
-        self.assertRegex(said, '(?ms)^result +KNOWN LOSS.*^known losses unheard-copy 1')
-        self.assertNotRegex(said, 'PASS|the data exists')
-        self.assertRegex(self.simulate('replay s.json --seed 1'), 'verdict +excused, with the KNOWN LOSS unheard-copy')
-
-    def test_a_dead_spare_is_no_excuse(self):
+    def test_a_dead_spare_fails_no_run(self):
         self.write(time={'horizon': '4s'}, cluster={'nodes': 4, 'spares': 1},
                    workload={'ops': {'put': 10, 'get': 10, 'replace_member': 2}},
                    schedule=[{'at': '100ms', 'do': 'wipe', 'node': 4, 'for': '100ms'}])
@@ -156,11 +76,7 @@ class VerdictsTest(unittest.TestCase):
 
     def test_ignored_violations_come_with_their_reason(self):
         said = self.simulate('run --example lying_disk --seeds 1 --first-seed 3 --shrink 0 --ignore-check I-33', code=1)
-        self.assertRegex(said, r'ignored violations: I-33 .*\(--ignore-check')
-        self.write(budget={'over_budget': True}, workload=WRITES, checks={'determinism': 0}, schedule=[
-            entry | {'node': node} for node in (1, 2, 3)
-            for entry in ({'at': '1s', 'do': 'image'}, {'at': '3s', 'do': 'old_image', 'for': '100ms'})])
-        self.assertRegex(self.simulate('run s.json --seeds 3 --first-seed 1'), r'ignored violations: .*\(a disk lost data')
+        self.assertRegex(said, r'ignored violations: I-33 .*\(their checks are turned off')
 
     def test_a_write_from_a_far_zone_takes_a_round_trip(self):
         self.write(zones=ZONES, workload=WRITES)
@@ -225,15 +141,6 @@ class VerdictsTest(unittest.TestCase):
         for name in ('a/b/0.xml', 'c/all.xml'):
             self.assertIn('<testcase', (self.directory / name).read_text())
         self.assertIn('s.json/x.xml: cannot be written', self.simulate('run s.json --junit s.json/x.xml', code=64))
-
-    def test_an_excused_run_fails_only_if_strict(self):
-        self.write(schedule=[{'at': '4s', 'do': 'wipe', 'node': node} for node in (1, 2)])
-        self.simulate('run s.json --seeds 2 --first-seed 1 --shard 0/1 --json 0.json --strict')
-        for command in ('replay s.json', 'run s.json --seeds 2 --first-seed 1', 'merge 0.json'):
-            self.assertNotIn('warning', self.simulate(command))
-            output = self.simulate(f'{command} --strict', code=4)
-            self.assertIn('excused' if 'replay' in command else '--strict: 2 of 2 runs excused', output)
-            self.assertNotIn('PASS', output)
 
     def test_a_missed_write_gap_names_the_seed_that_repeats_it(self):
         self.write(workload=WRITES, schedule=[{'at': '2s', 'do': 'crash', 'node': '$leader'}],

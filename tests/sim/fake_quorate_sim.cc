@@ -1,6 +1,6 @@
 // A simulator that simulates nothing: how a run ends follows from its seed, so that everything
-// around simulations can be tested. Seeds by their last two digits: 13 safety, 17 liveness, 23
-// excused, 29 unknown, 31 crash, 37 assertion, 41 ends the process, 43 differs from process to
+// around simulations can be tested. Seeds by their last two digits: 13 safety, 17 liveness,
+// 29 unknown, 31 crash, 37 assertion, 41 ends the process, 43 differs from process to
 // process, 47 takes for ever. Seed 4291 reaches a mark that no other does. A violation that is
 // passed over is counted, and the run passes. Of scenarios whose name begins with "plain" every run passes.
 // Of scenarios whose name begins with "shrinkable" every run violates I-7, and can be resolved: into 40 operations and
@@ -114,10 +114,6 @@ RunResult FakeRun(const Scenario& scenario, const RunConfig& config, std::uint64
                     "entry 5 of <default> differs & \"more\"");
     case 17:
       return Failed(result, config.checks.ignored, "LIVE-1", "no leader\nwithin the bound");
-    case 23:
-      result.verdict = Verdict::kExcused;
-      result.excuse = "no quorum";
-      return result;
     case 29:
       result.verdict = Verdict::kUnknown;
       result.excuse = "out of budget";

@@ -188,6 +188,9 @@ test(
 # Warnings, zones and the clients' figures.
 test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 120)
 
+# Namespaces, the outcomes of the schedule, JUnit and the length of a pass.
+test('cli_outcomes_test', py, args: [files('cli_outcomes_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 120)
+
 test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 180)
 
 # The story, the warnings and the summary of `quorate-sim test`.

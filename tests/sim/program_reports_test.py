@@ -185,6 +185,7 @@ class ProgramReportsTest(unittest.TestCase):
 
     def test_a_pass_ends_with_what_was_injected_and_what_was_not(self):
         said = self.suite("for n in range(20): retry('SET', 'k', n)", scenario=LOSSY)
+        self.assertLessEqual(len(said.splitlines()), 10, said)
         self.assertRegex(said, rf'\ninjected +{self.report()["injected"]["programs.lost_reply"]} lost replies; \d+ TCP resets\n'
                                r'not injected (.|\n )*client kills \(add --kill\)(.|\n )*\nnot possible .*clock on a client')
         self.assertNotIn('injected', self.suite('sys.exit(1)', '--shrink', 0, code=1))

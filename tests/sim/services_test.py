@@ -270,8 +270,8 @@ class QuickTest(ServicesCase):
         self.assertIn('does not end', self.replay('liveness-LIVE-PROGRAM', 2))
 
     def test_a_pass_names_the_faults_that_are_off(self):
-        self.assertRegex(self.once(COUNT), r'connection refusals \(add --refuse\);\s+silent connections \(add --silence\)')
-        said = ' '.join(self.once(COUNT, '--service', 'sleep 1000').split())
+        self.assertRegex(self.once(COUNT, '--verbose'), r'connection refusals \(add --refuse\);\s+silent connections \(add --silence\)')
+        said = ' '.join(self.once(COUNT, '--service', 'sleep 1000', '--verbose').split())
         self.assertRegex(said, r'not injected .*TCP resets; lost idle connections.*SIGTERM \(add --restart\).*node pauses.*not possible')
 
     def test_a_failure_is_run_again_without_faults(self):

@@ -5,7 +5,7 @@ A *result* is a plain dictionary, kept as JSON:
   runs       how many simulations it was told to do
   seeds      how many it took to the first failure (all of them if there was none)
   cpu_s      processor time, of all its processes
-  caught_by  the check that failed first ('' if none did), or GATE: a mark was missed, or too many runs were excused
+  caught_by  the check that failed first ('' if none did), or GATE: a mark was missed
   what, file, seed   of that failure
 A verdict is kept under everything that it depends on: the program's sources, the scenarios, the seeds.
 """
