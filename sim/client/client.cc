@@ -148,6 +148,7 @@ void Client::ScheduleTurn() {
          !script_.front()->serving)
     script_.pop_front();
   if (operation_ || context_.phase == ClientContext::Phase::kHolding) return;
+  if (workload_ && context_.awaits_namespaces && !is_serving()) return;
   const std::int64_t now = shared_.now();
   const WorkloadConfig& work = shared_.config.workload;
   std::int64_t at = now + (context_.awaits_namespaces ? kMinWaitNs : kAdministratorPauseNs);
@@ -221,7 +222,6 @@ bool Client::OnTurn(const Event& event) {
 
 std::vector<ScriptedOperation> Client::DrawSteps() {
   const Directory& directory = context_.directory;
-  if (workload_ && context_.awaits_namespaces && !is_serving()) return {};
   if (PipelineGenerator* const pipelines = workload_ ? workload_->pipelines() : nullptr) {
     if (socket_ == nullptr || socket_->is_reset) pipelines->OnDisconnected();
     const HistoryState none;

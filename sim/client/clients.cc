@@ -102,6 +102,13 @@ void Clients::Start() {
   if (programs_) programs_->Start();
 }
 
+// In the order of their numbers, as in a resolved scenario, so that turns at the same time keep their order.
+void Clients::StartIfNamespacesAreReady() {
+  if (context_.phase != ClientContext::Phase::kChaos || !context_.AreNamespacesReady()) return;
+  context_.awaits_namespaces = false;
+  for (Client& client : clients_) client.ScheduleTurn();
+}
+
 bool Clients::OnEvent(const Event& event) {
   if (programs_ && programs_->Owns(event.node)) return programs_->OnEvent(event);
   Client& client = clients_[event.node];

@@ -37,8 +37,7 @@ class Clients {
   // Whether clients and faults still wait for the scenario's namespaces (cluster.late_namespaces).
   bool awaits_namespaces() const { return context_.awaits_namespaces; }
   void AfterEvent() {
-    if (context_.awaits_namespaces && context_.phase == ClientContext::Phase::kChaos)
-      context_.awaits_namespaces = !context_.AreNamespacesReady();
+    if (context_.awaits_namespaces) StartIfNamespacesAreReady();
   }
   // The `nth` operation of the schedule. Returns why it was not sent, or else nullptr.
   const char* Issue(std::size_t nth, const OperationAction& action, NodeId node);
@@ -77,6 +76,7 @@ class Clients {
  private:
   void TakeScript(const Script& script);
   void TakeWorkload();
+  void StartIfNamespacesAreReady();
   std::size_t NumberOfScheduled(std::size_t nth) const {
     return static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth;
   }

@@ -88,6 +88,12 @@ class OutcomesTest(unittest.TestCase):
         trace = self.simulate('replay s.json --seed 1 --trace')
         self.assertLess(trace.index('"space11"'), re.search(r'(?m)^\d+ \S+ (fault|scheduled|c\d+ begins) ', trace).start())
 
+    def test_connections_that_wait_for_the_namespaces_resolve_to_the_same_run(self):
+        self.write(cluster={'namespaces': [CARTS]}, time={'horizon': '2s'}, workload={'connections': {'clients': 8}})
+        for seed in range(4):
+            self.simulate(f'resolve s.json --seed {seed} --to resolved.json')
+            self.assertEqual(self.simulate('replay resolved.json --digest'), self.simulate(f'replay s.json --seed {seed} --digest'))
+
     def test_the_order_of_namespaces_does_not_hide_an_outage(self):
         for order in ('locks', 'carts'), ('carts', 'locks'):
             self.write(cluster={'namespaces': [{'name': name} for name in order]}, checks={'clients': {'locks': {'write_gap': '1s'}}},
