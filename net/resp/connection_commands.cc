@@ -41,9 +41,22 @@ bool IsInTransaction(const Session& call) {
 // Failover follows the namespace of the port, so a connection must stay in it. false: it has replied with an error.
 bool MayEnter(Session& call, GroupId group) {
   if (!call.port().is_of_namespace() || group == call.port().group) return true;
-  call.Error(absl::StrCat("ERR this port serves only the namespace ",
+  call.Error(absl::StrCat("NOPERM this port serves only the namespace ",
                           NameOfSpace(call.node(), call.port().group),
-                          "; for another one, use its name as the Sentinel service name"));
+                          "; configure database 0, and for another namespace use its name as the "
+                          "Sentinel service name"));
+  return false;
+}
+
+// Frameworks pick database numbers of their own, such as 1 for a cache that they flush. false: it has replied with an error.
+bool MaySelect(Session& call, GroupId group) {
+  if (!MayEnter(call, group)) return false;
+  const std::optional<LoginNamespace>& login = call.state().login_namespace;
+  if (!login || group == login->group || group == call.connection().scope().group) return true;
+  call.Error(absl::StrCat("NOPERM this login is confined to the namespace ", login->name,
+                          "; configure database 0, and to keep data such as a cache apart, log in "
+                          "as ",
+                          ShownText(login->user), "@NAME with another namespace"));
   return false;
 }
 
@@ -68,7 +81,7 @@ std::optional<LoginNamespace> FindLoginNamespace(Session& call, std::string_view
   }
   const std::optional<GroupId> group = text::FindNamespace(call, target.substr(0, pin));
   if (!group || !MayEnter(call, *group)) return std::nullopt;
-  return LoginNamespace{std::string(user), *group, mode};
+  return LoginNamespace{std::string(user), NameOfSpace(call.node(), *group), *group, mode};
 }
 
 // "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
@@ -193,6 +206,7 @@ void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
   const std::optional<GroupId> group = NamespaceOfDatabase(*number, call.home());
+  if (group && !MaySelect(call, *group)) return;
   if (!group || !call.node().view.ModeOf(*group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
     if (group && call.AwaitCatalogue()) return;
@@ -200,7 +214,6 @@ void RunSelect(Session& call, Words words) {
   }
   if (*group == call.connection().scope().group) return call.Ok();  // it keeps its pin
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
-  if (!MayEnter(call, *group)) return;
   Enter(call, *group);
   call.Ok();
 }

@@ -123,7 +123,7 @@ void RunFlushDb(Session& call, Words words) {
 }
 
 void RunFlushAll(Session& call, Words words) {
-  if (call.port().is_of_namespace()) return RunFlushDb(call, words);
+  if (call.port().is_of_namespace() || call.state().login_namespace) return RunFlushDb(call, words);
   if (!HasFlushSyntax(words)) return call.Error(kBadSyntax);
   const NodeContext& node = call.node();
   if (const auto loading = CatalogueLoadingError(node)) return call.Fail(*loading);

@@ -81,6 +81,7 @@ struct Multi {
 // What a login as "user@namespace" or "user@namespace~mode" has named.
 struct LoginNamespace {
   std::string user;
+  std::string name;
   GroupId group;
   std::optional<Mode> mode;  // pins the connection in every namespace that it selects
   friend bool operator==(const LoginNamespace&, const LoginNamespace&) = default;

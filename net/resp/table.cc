@@ -154,7 +154,9 @@ constexpr CommandInfo kCommands[] = {
      "does not exist.",
      nullptr, TranslateTtl},
     {"flushall", -1, kWrite, kNoKeys, "[SYNC | ASYNC]",
-     "Deletes the keys of every namespace, and needs the permission in each.", RunFlushAll},
+     "Deletes the keys of every namespace. After a login as user@namespace, or on a namespace's "
+     "port, it is the same as FLUSHDB.",
+     RunFlushAll},
     {"flushdb", -1, kWrite, kNoKeys, "[SYNC | ASYNC]", "Deletes all keys of the namespace.",
      RunFlushDb, TranslateFlushDb},
     {"get", 2, kRead, kOneKey, "key",
@@ -365,7 +367,8 @@ constexpr CommandInfo kCommands[] = {
      "Manages the cached scripts. FLUSH needs `admin` on `*`.", RunScript},
     {"select", 2, kOpen, kNoKeys, "number",
      "Selects the namespace of the connection by ID. 0 is the namespace of the login or of the "
-     "port, otherwise `default`. After WATCH or MULTI, only the current namespace is accepted.",
+     "port, otherwise `default`. Such a login or port refuses the IDs of other namespaces. After "
+     "WATCH or MULTI, only the current namespace is accepted.",
      RunSelect, TranslateOk},
     {"set", -3, kWrite, kOneKey,
      "key value [NX | XX | IFEQ value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]",
@@ -488,7 +491,7 @@ std::string CommandReference() {
       "| `CLUSTER.*`, `CONFIG` | Refers to `*` (all namespaces). |\n"
       "| `CLIENT LIST`, `CLIENT KILL`, `SCRIPT FLUSH` | `admin` on `*`. |\n"
       "| `EVAL`, `EVALSHA` | `read` to run a script, and `write` for each write that it makes. |\n"
-      "| `FLUSHALL` | `write` on every namespace. |\n"
+      "| `FLUSHALL` | `write` on every namespace that it empties. |\n"
       "\n"
       "**In MULTI** marks the commands that a transaction can queue.\n"
       "\n"

@@ -30,7 +30,7 @@ def conversations(user):
         'redis-py': [hello, setinfo, ('WATCH', 'k'), ('UNWATCH',), auth],
         'node-redis, from its pool': [hello, setinfo, ('WATCH', 'k'), ('RESET',), hello, setinfo],
         'go-redis': [hello, setinfo, ('COPY', 'name', 'copy', 'DB', 0, 'REPLACE'), auth],
-        'Jedis, from its pool': [auth, setinfo, ('SELECT', 2), select],
+        'Jedis, from its pool': [auth, setinfo, ('SELECT', 1), select],
         'Lettuce and ioredis': [hello, ('READONLY',), setinfo, ('READWRITE',)],
     }
 

@@ -87,6 +87,7 @@ struct Model {
   }
   bool Select(int id) {
     if (id == current) return true;
+    if (login != nullptr && id != login->number) return false;
     if (!is_watching) Enter(id, kUnpinned);
     return !is_watching;
   }
@@ -212,6 +213,41 @@ TEST(LoginNamespace, TransactionsScriptsAndCopyAcceptOnlyTheNumbersOfTheCurrentN
                       "0", number}) == ":1\r\n",
           is_own);
       EXPECT_EQ(client.session().connection().scope(), scope);
+    }
+  }
+}
+
+TEST(LoginNamespace, ARefusedDatabaseNumberSaysWhatToConfigure) {
+  TestClient client;
+  CreateNamespaces(client.node());
+  client.Send("AUTH app@orders secret\n");
+  for (const char* number : {"2", "9"}) {
+    EXPECT_EQ(client.Say({"SELECT", number}),
+              "-NOPERM this login is confined to the namespace orders; configure database 0, and "
+              "to keep data such as a cache apart, log in as app@NAME with another namespace\r\n");
+  }
+}
+
+TEST(LoginNamespace, FlushAllEmptiesOnlyTheCurrentNamespace) {
+  const std::pair<const char*, std::vector<std::string>> cases[] = {
+      {"AUTH app@orders secret\n", {"orders"}},
+      {"AUTH app@default secret\n", {"default"}},
+      {"HELLO 2 AUTH app@jobs~strong secret\nAUTH app secret\n", {"jobs"}},
+      {"AUTH app@orders secret\nSELECT 2\n", {"orders"}},
+      {"AUTH app@orders secret\nNS.USE jobs\n", {"jobs"}},
+      {"AUTH app@orders secret\nAUTH default secret\n", {"default", "orders", "jobs"}},
+      {"AUTH app secret\nSELECT 1\n", {"default", "orders", "jobs"}}};
+  for (const auto& [greeting, emptied] : cases) {
+    TestNode node;
+    CreateNamespaces(node);
+    AddUsers(node);
+    TestClient client(node);
+    client.Send(greeting);
+    EXPECT_EQ(client.Send("FLUSHALL ASYNC\n"), "+OK\r\n") << greeting;
+    for (const char* name : kNames) {
+      client.Say({"NS.USE", name});
+      EXPECT_EQ(client.Send("DBSIZE\n"), std::ranges::contains(emptied, name) ? ":0\r\n" : ":1\r\n")
+          << greeting << name;
     }
   }
 }

@@ -90,7 +90,7 @@ class SentinelTest(unittest.TestCase):
                 self.assertEqual(orders.pipeline([['SELECT', 0], ['RESET'], ['FLUSHALL'], ['SET', 'order', 1]]),
                                  ['OK', 'RESET', 'OK', 'OK'])
                 for words in (['SELECT', 1], ['NS.USE', 'default'], ['AUTH', 'any@default', 'any']):
-                    self.assertRegex(orders(*words), '^ERR this port serves only the namespace orders')
+                    self.assertRegex(orders(*words), '^NOPERM this port serves only the namespace orders')
             self.assertEqual(default('MGET', 'kept', 'order'), [b'1', None])
             self.assertEqual(admin.pipeline([['NS.USE', 'orders'], ['GET', 'order']]), ['OK', b'1'])
 
