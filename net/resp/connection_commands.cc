@@ -210,10 +210,12 @@ void RunSelect(Session& call, Words words) {
   if (!group || !call.node().view.ModeOf(*group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
     if (group && call.AwaitCatalogue()) return;
-    return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
+    return call.Error(
+        "NONAMESPACE DB index is out of range: NS.LIST lists the namespaces and their IDs");
   }
   if (*group == call.connection().scope().group) return call.Ok();  // it keeps its pin
-  if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
+  if (IsInTransaction(call))
+    return call.Error("UNSUPPORTED SELECT is not allowed during MULTI or WATCH");
   Enter(call, *group);
   call.Ok();
 }
@@ -224,7 +226,8 @@ void RunSpaceUse(Session& call, Words words) {
     return call.Error("ERR syntax error: NS.USE name [strong | eventual]");
   const std::optional<GroupId> group = text::FindNamespace(call, words[1]);
   if (!group || !MayEnter(call, *group)) return;
-  if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
+  if (IsInTransaction(call))
+    return call.Error("UNSUPPORTED NS.USE is not allowed during MULTI or WATCH");
   if (const std::optional<Standing> other = Enter(call, *group, mode))
     return call.Fail(RefusalError(call.node(), *group, Refusal::kWrongEpoch, other));
   call.state().has_failed_login = false;

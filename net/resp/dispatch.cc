@@ -13,15 +13,19 @@ namespace {
 constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
 constexpr std::size_t kMaxKeylessWords = 4096;
 
-std::string UnknownText(RespPort port, Words words) {
-  if (port.is_sentinel())
-    return absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
-                        "' on the Sentinel port; SENTINEL MASTERS lists the namespaces' ports");
-  if (const std::string why = UnsupportedText(words[0]); !why.empty())
-    return absl::StrCat("ERR unknown command '", std::string(words[0]), "'", why);
+std::string UnknownText(const Session& session, Words words) {
+  const CommandInfo* const of_client_port = FindCommand(words[0]);
+  const CommandPlace place =
+      session.state().multi.is_open ? CommandPlace::kInTransaction : CommandPlace::kAlone;
   std::string text =
-      absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
-                   "', with args beginning with: ");
+      absl::StrCat(of_client_port != nullptr && of_client_port->access == Access::kWrite
+                       ? "UNSUPPORTED"
+                       : CodeOfUnknown(words[0], place),
+                   " unknown command '", std::string(words[0].substr(0, kShownBytes)), "'");
+  if (session.port().is_sentinel())
+    return text + " on the Sentinel port; SENTINEL MASTERS lists the namespaces' ports";
+  if (const std::string why = UnsupportedText(words[0]); !why.empty()) return text + why;
+  text += ", with args beginning with: ";
   for (const std::string_view word : words.subspan(1)) {
     if (text.size() > kShownBytes) break;
     absl::StrAppend(&text, "'", std::string(word.substr(0, kShownBytes)), "' ");
@@ -123,7 +127,7 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
   if (info == nullptr) {
     // A web page can post a form to any port, and its content would be taken for commands.
     if (Is(words[0], "POST") || Is(words[0], "HOST:")) session.End();
-    return RefuseCommand(session, UnknownText(session.port(), words));
+    return RefuseCommand(session, UnknownText(session, words));
   }
   session.NoteCommand(info->name);
   if (!HasArity(*info, words.size()))
@@ -149,8 +153,8 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
                                                kMaxKeylessWords, " arguments"));
   if (session.state().multi.is_open && !RunsDuringMulti(*info)) {
     if (MayQueue(session, *info, words)) return QueueCommand(session, *info, words);
-    return RefuseCommand(session,
-                         absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
+    return RefuseCommand(
+        session, absl::StrCat("UNSUPPORTED '", info->name, "' is not allowed in a transaction"));
   }
   const Endpoint* const leader = info->access == Access::kWrite && !session.state().multi.is_open
                                      ? RedirectOf(session)

@@ -66,7 +66,7 @@ void LimitTime(std::vector<PlannedStep>& steps, const NodeContext& node) {
       if (is_first) *started = script::WorkTime(clock);
       if (script::WorkTime(clock) - *started <= limit) return step(call);
       call.Abort(
-          "ERR not applied: the transaction exceeded the time limit of a script; queue fewer "
+          "TOOBIG not applied: the transaction exceeded the time limit of a script; queue fewer "
           "commands, or raise script_timeout_ms");
     };
   }

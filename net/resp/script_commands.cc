@@ -22,6 +22,12 @@ struct StoredScript {
   std::string error = {};
 };
 
+// Requires: scripts cannot call it here. Quorate's own commands have a dot.
+bool IsRefusedByRedisScripts(const CommandInfo& info) {
+  return !std::string_view(info.name).contains('.') && info.run != RunFlushAll &&
+         info.run != RunInfo && info.run != RunCommandCommand;
+}
+
 // What a script's commands are checked against, and run in.
 class ScriptCommands final : public script::CommandRunner {
  public:
@@ -46,16 +52,17 @@ class ScriptCommands final : public script::CommandRunner {
  private:
   std::string WhyRefused(const CommandInfo* info, Words words) const {
     if (info == nullptr)
-      return absl::StrCat("ERR Unknown Redis command called from script",
-                          UnsupportedText(words[0]));
+      return absl::StrCat(CodeOfUnknown(words[0], CommandPlace::kInTransaction),
+                          " Unknown Redis command called from script", UnsupportedText(words[0]));
     if (!HasArity(*info, words.size()))
       return "ERR Wrong number of args calling Redis command from script";
     if (info->run == RunSelect)
       return outer_.IsOwnDatabase(ParseInteger(words[1]))
                  ? ""
-                 : "ERR a script cannot select another namespace";
+                 : "UNSUPPORTED a script cannot select another namespace";
     if (!info->may_be_queued() || info->access == Access::kAdmin || info->run == RunDiscard)
-      return "ERR This Redis command is not allowed from script";
+      return absl::StrCat(IsRefusedByRedisScripts(*info) ? "ERR" : "UNSUPPORTED",
+                          " This Redis command is not allowed from script");
     return info->access == Access::kWrite && write_error_ ? write_error_->message() : "";
   }
 

@@ -199,8 +199,9 @@ void ComputeCopy(Computation& call, Words words) {
       return call.reply().Error(kBadSyntax);
     } else if (const std::optional<std::int64_t> id = ParseInteger(words[++i]);
                !call.IsOwnDatabase(id)) {
-      return call.reply().Error(id ? "ERR COPY cannot write to another namespace; use GET and SET"
-                                   : kNotAnInteger);
+      return call.reply().Error(
+          id ? "UNSUPPORTED COPY cannot write to another namespace; use `quorate copy`"
+             : kNotAnInteger);
     }
   }
   if (words[1] == words[2])

@@ -47,8 +47,12 @@ std::span<const CommandInfo> Commands();
 std::string CommandReference();
 // Ignores case. nullptr: there is none.
 const CommandInfo* FindCommand(std::string_view name);
-// For a command of a Redis data type that Quorate lacks, the end of an error that says so; otherwise empty.
+// For a data command of Redis that Quorate lacks, the end of an error that says so; otherwise empty.
 std::string UnsupportedText(std::string_view command);
+// In MULTI or a script, the refusal of any command also stops the writes around it.
+enum class CommandPlace : std::uint8_t { kAlone, kInTransaction };
+// The first word of the error for a command that Quorate lacks: ERR or UNSUPPORTED.
+const char* CodeOfUnknown(std::string_view command, CommandPlace place);
 bool HasArity(const CommandInfo& info, std::size_t words);
 std::vector<std::string_view> KeysOf(const CommandInfo& info, Words words);
 

@@ -41,6 +41,21 @@ bool IsNestingError(std::string_view message) {
          message.contains("too many nested data structures");
 }
 
+// Whether the script has failed on a part of Redis's Lua that the sandbox lacks.
+bool NamesMissingFunction(std::string_view message) {
+  constexpr std::string_view kEndings[] = {"variable 'coroutine'",
+                                           "variable 'getfenv'",
+                                           "variable 'load'",
+                                           "variable 'newproxy'",
+                                           "variable 'setfenv'",
+                                           "field 'acl_check_cmd' (a nil value)",
+                                           "field 'dump' (a nil value)",
+                                           "field 'new' (a nil value)",
+                                           "field 'setn' (a nil value)"};
+  return std::ranges::any_of(kEndings,
+                             [&](std::string_view end) { return message.ends_with(end); });
+}
+
 // The message handler: turns an error into the text of the reply. Upvalue: the script's name.
 int DescribeError(lua_State* lua) {
   if (Budget::Of(lua).exceeded() != Limit::kNone) return 1;
@@ -53,7 +68,7 @@ int DescribeError(lua_State* lua) {
     if (lua_isboolean(lua, 1)) message = lua_toboolean(lua, 1) != 0 ? "true" : "false";
     if (message == nullptr) message = luaL_typename(lua, 1);
     if (IsNestingError(message)) Budget::Of(lua).NoteExceeded(Limit::kNesting);
-    lua_pushfstring(lua, "ERR %s", message);
+    lua_pushfstring(lua, "%s %s", NamesMissingFunction(message) ? "UNSUPPORTED" : "ERR", message);
   }
   lua_Debug frame{};
   for (int level = 1; lua_getstack(lua, level, &frame) != 0; ++level) {
@@ -145,15 +160,16 @@ Limit Interpreter::Run(const Invocation& invocation, std::string& out) {
 std::string Interpreter::ErrorOf(Limit limit) const {
   switch (limit) {
     case Limit::kTime:
-      return absl::StrCat("ERR not applied: the script exceeded its time limit of ",
+      return absl::StrCat("TOOBIG not applied: the script exceeded its time limit of ",
                           limits_.time.ns / Milliseconds(1).ns,
                           " ms; do less in one script, or raise script_timeout_ms");
     case Limit::kMemory:
       return absl::StrCat(
-          "ERR not applied: the script exceeded its memory limit of ", limits_.bytes >> 20,
+          "TOOBIG not applied: the script exceeded its memory limit of ", limits_.bytes >> 20,
           " MiB, or its reply is too large; do less in one script, or raise script_memory_mb");
     case Limit::kNesting:
-      return "ERR not applied: the script exceeded the nesting limit of calls, patterns, JSON or "
+      return "TOOBIG not applied: the script exceeded the nesting limit of calls, patterns, JSON "
+             "or "
              "replies (stack overflow)";
     case Limit::kNone:
       break;

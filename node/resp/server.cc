@@ -262,8 +262,9 @@ void RespServer::AcceptFrom(const RespListener& listener) {
       ++counters_.refused_clients;
       ++sessions_.stats.rejected_connections;
       Stream refused(*std::move(fd));
+      // The client reads this as the reply to its first command, and phpredis would not throw for ERR.
       refused.out() =
-          absl::StrCat("-ERR max number of clients reached: ", settings_.max_clients, "\r\n");
+          absl::StrCat("-TRYAGAIN max number of clients reached: ", settings_.max_clients, "\r\n");
       refused.Flush();
       continue;
     }

@@ -53,7 +53,7 @@ class DescriptorsTest(unittest.TestCase):
         for port in (PORT + 21, PORT + 11, PORT + 1):
             for _ in range(limit):
                 last = self.enterContext(socket.create_connection(('127.0.0.1', port), timeout=60))
-        self.assertEqual(last.recv(100), b'-ERR max number of clients reached: %d\r\n' % max_clients)
+        self.assertEqual(last.recv(100), b'-TRYAGAIN max number of clients reached: %d\r\n' % max_clients)
         self.write(client, 24)  # needs new SST files and a new log segment
         self.assertEqual(client('STRLEN', 'key000'), MIB // 4 * 3)
         self.assertEqual([event['max_clients'] for event in self.cluster.events(1, 'clients.limited')], [max_clients])

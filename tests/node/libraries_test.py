@@ -51,6 +51,8 @@ CHECKS = {
     'php_session_locking': (PHP, STRONG),
     'symfony_cache': (PHP, BOTH),
     'laravel_cache': (PHP, STRONG),
+    'laravel_cache_database': (PHP, [] if SERVER == 'redis-server' else STRONG),
+    'phpredis_refusals': (PHP, [] if SERVER == 'redis-server' else STRONG),
     'rails_cache': (RUBY, BOTH),
     'rack_attack': (RUBY, STRONG),
     'laravel_throttle_failover': (PHP, STRONG),

@@ -264,7 +264,7 @@ TEST(LoginNamespace, ADroppedNamespaceStaysDatabaseZeroUntilTheNextLogin) {
   TestClient client;
   CreateNamespaces(client.node());
   client.Send("AUTH app@orders secret\nNS.DROP orders\nNS.CREATE orders strong\n");
-  EXPECT_TRUE(client.Send("SELECT 0\n").starts_with("-ERR DB index"));
+  EXPECT_TRUE(client.Send("SELECT 0\n").starts_with("-NONAMESPACE"));
   EXPECT_TRUE(client.Send("GET name\n").starts_with("-NONAMESPACE"));
   EXPECT_EQ(client.Send("AUTH app@orders secret\nSELECT 0\nGET name\n"), "+OK\r\n+OK\r\n$-1\r\n");
 }

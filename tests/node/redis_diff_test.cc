@@ -411,6 +411,24 @@ TEST(Scripts, HaveTheLibrariesAndReplyTypesOfRedis) {
   }
 }
 
+// phpredis does not throw for ERR.
+TEST(Commands, NoneThatRedisHasForKeysIsUnknownWithErr) {
+  Redis& redis = FreshRedis();
+  TestClient node;
+  std::size_t checked = 0;
+  for (const char* const category : {"write", "read", "scripting"}) {
+    RespReply names;
+    ASSERT_TRUE(ParseReply(redis.Say({"ACL", "CAT", category}), names).ok());
+    for (const RespReply& name : names.parts) {
+      const std::string command = name.text.substr(0, name.text.find('|'));
+      if (command == "lolwut" || command == "memory") continue;  // tools probe for them
+      EXPECT_FALSE(node.Say({command}).starts_with("-ERR unknown command")) << command;
+      ++checked;
+    }
+  }
+  EXPECT_GT(checked, 150U);
+}
+
 TEST(Scripts, ConvertValuesAndReportErrorsAsRedisDoes) {
   Redis& redis = FreshRedis();
   TestClient node;

@@ -146,7 +146,7 @@ class NewNamespaceTest(ClusterTest):
     def check_unknown(self):
         with self.cluster.client(1) as client, self.cluster.api(1) as api:
             replies = client.pipeline([('NS.USE', 'absent'), ('PING',), ('SELECT', 999), ('NS.INFO', 'absent'), ('PING',)])
-            self.assertEqual([reply.split()[0] for reply in replies], ['NONAMESPACE', 'PONG', 'ERR', 'NONAMESPACE', 'PONG'])
+            self.assertEqual([reply.split()[0] for reply in replies], ['NONAMESPACE', 'PONG', 'NONAMESPACE', 'NONAMESPACE', 'PONG'])
             self.assertEqual(failure(api.kv.Put, namespace='absent', key=b'k'), ('NOT_FOUND', 'NONAMESPACE', 'not-applied'))
             self.assertEqual(failure(api.etcd.Put, key=b'k'), ('FAILED_PRECONDITION', 'NOHISTORY', 'not-applied'))
         self.assertEqual(admin_api.get(self.cluster, 1, '/api/namespaces/absent').status, 404)

@@ -24,7 +24,7 @@ void ExpectExceeded(TestClient& client, const std::string& limit,
                     const std::vector<std::string>& scripts) {
   for (const std::string& script : scripts) {
     const std::string reply = Eval(client, "redis.call('SET', 'k', 'v') " + script);
-    EXPECT_TRUE(reply.starts_with("-ERR not applied") && reply.find(limit) != std::string::npos)
+    EXPECT_TRUE(reply.starts_with("-TOOBIG not applied") && reply.find(limit) != std::string::npos)
         << script << ": " << reply;
     EXPECT_EQ(Eval(client, "return redis.call('EXISTS', 'k')"), ":0\r\n") << script;
   }
@@ -168,7 +168,7 @@ TEST(Scripts, ShareALogEntryAndSeeEachOther) {
       "EVAL \"return redis.call('INCR', 'n')\" 0\nEVAL \"redis.call('INCR', 'n') return "
       "string.rep('x', 2^30)\" 0\n");
   second.Write("EVAL \"return redis.call('INCR', 'n')\" 0\n");
-  EXPECT_TRUE(first.Read().starts_with(":1\r\n-ERR not applied"));
+  EXPECT_TRUE(first.Read().starts_with(":1\r\n-TOOBIG not applied"));
   EXPECT_EQ(second.Read(), ":2\r\n");
   EXPECT_EQ(last_index(), before + 1);
 }
@@ -284,8 +284,51 @@ TEST(Keyspace, ATransactionCountsMoreKeysThanItMayVisit) {
 
 TEST(Keyspace, OtherDataTypesAreRefusedWithTheReason) {
   EXPECT_EQ(TestClient().Send("LPUSH list v\n"),
-            "-ERR unknown command 'LPUSH': Quorate stores strings, hashes and sets; lists are not "
+            "-UNSUPPORTED unknown command 'LPUSH': Quorate stores strings, hashes and sets; lists "
+            "are not "
             "supported\r\n");
+}
+
+// The first words of the replies to a command alone, in MULTI and in a script.
+std::string CodesOf(TestClient& client, const std::vector<std::string>& command) {
+  const auto code = [](const std::string& reply) {
+    return reply.substr(0, reply.find_first_of(" \r"));
+  };
+  std::string codes = code(client.Say(command));
+  client.Say({"MULTI"});
+  codes += " " + code(client.Say(command));
+  client.Say({"DISCARD"});
+  std::vector<std::string> script = {"EVAL", "return redis.call(unpack(ARGV))", "0"};
+  script.insert(script.end(), command.begin(), command.end());
+  return codes + " " + code(client.Say(script));
+}
+
+TEST(Refusals, OnlyProbesAndWhatRedisRefusesTooStartWithErr) {
+  TestClient client;
+  for (const char* name : {"RPUSH", "zadd", "ZCARD", "PUBLISH", "XADD", "BITFIELD", "RESTORE",
+                           "MOVE", "SWAPDB", "FCALL", "HGETDEL", "MSETEX", "JSON.SET", "ts.add"})
+    EXPECT_EQ(CodesOf(client, {name, "k"}), "-UNSUPPORTED -UNSUPPORTED -UNSUPPORTED") << name;
+  for (const char* name :
+       {"CLUSTER", "SENTINEL", "role", "MODULE", "WAITAOF", "SUBSCRIBE", "FT._LIST"}) {
+    EXPECT_EQ(CodesOf(client, {name, "k"}), "-ERR -UNSUPPORTED -UNSUPPORTED") << name;
+    EXPECT_TRUE(client.Say({name}).starts_with("-ERR unknown command '")) << name;
+  }
+  for (const char* name : {"NIX", "NS.NIX", "", ".", "JSON", "rpush rpushx"})
+    EXPECT_EQ(CodesOf(client, {name, "k"}), "-ERR -ERR -ERR") << name;
+  EXPECT_EQ(CodesOf(client, {"SET", "k"}), "-ERR -ERR -ERR");
+  EXPECT_EQ(CodesOf(client, {"FLUSHALL"}), "+OK -UNSUPPORTED -UNSUPPORTED");
+  EXPECT_EQ(CodesOf(client, {"KV.DEL", "k"}), ":0 -UNSUPPORTED -UNSUPPORTED");
+  EXPECT_EQ(CodesOf(client, {"SELECT", "5"}), "-NONAMESPACE -UNSUPPORTED -UNSUPPORTED");
+  EXPECT_EQ(CodesOf(client, {"COPY", "a", "b", "DB", "5"}), "-UNSUPPORTED +QUEUED -UNSUPPORTED");
+  EXPECT_TRUE(client.Say({"CLIENT", "TRACKING", "ON"}).starts_with("-ERR unknown subcommand"));
+}
+
+TEST(Refusals, AScriptThatNeedsAMissingPartOfLuaIsUnsupported) {
+  TestClient client;
+  for (const char* call : {"coroutine.wrap", "getfenv", "load", "newproxy", "setfenv",
+                           "redis.acl_check_cmd", "string.dump", "cjson.new", "table.setn"})
+    EXPECT_TRUE(Eval(client, std::string(call) + "()").starts_with("-UNSUPPORTED ")) << call;
+  EXPECT_TRUE(Eval(client, "io.open()").starts_with("-ERR "));
 }
 
 }  // namespace

@@ -117,6 +117,57 @@ function laravel_cache(array $urls)
     expect([$first->flush(), $second->get('a')], [true, null]);
 }
 
+// The first word of the exception.
+function thrown(callable $call): string
+{
+    try {
+        return 'nothing, and returned ' . json_encode($call());
+    } catch (RedisException $error) {
+        return strtok($error->getMessage(), ' ');
+    }
+}
+
+// `cache:clear` with Laravel's default database for the cache, and with the settings of docs/use/clients.md.
+function laravel_cache_database(array $urls)
+{
+    require_once 'Illuminate/Cache/autoload.php';
+    require_once 'Illuminate/Redis/autoload.php';
+    $store = fn ($user, $database) => new Illuminate\Cache\RedisStore(new Illuminate\Redis\RedisManager(null, 'phpredis', [
+        'default' => ['database' => $database, 'password' => [$user, 'any']] + address($urls[0])]));
+    $admin = connect($urls[0]);
+    array_map(fn ($name) => $admin->rawCommand('NS.CREATE', $name, 'strong'), ['shop', 'shop-cache']);
+    $stores = array_map(fn ($name) => $store("app@$name", 0), ['eventual', 'shop', 'shop-cache']);
+    array_map(fn ($one) => $one->put('key', 'kept', 600), $stores);
+    expect(thrown(fn () => $store('app@shop', 1)->flush()), 'NOPERM');
+    $stores[2]->flush();
+    expect(array_map(fn ($one) => $one->get('key'), $stores), ['kept', 'kept', null]);
+}
+
+function phpredis_refusals(array $urls)
+{
+    $writes = [
+        fn ($redis) => $redis->rPush('queue', 'job'),
+        fn ($redis) => $redis->zAdd('later', 1, 'job'),
+        fn ($redis) => $redis->publish('events', 'x'),
+        fn ($redis) => $redis->pfAdd('visitors', ['ann']),
+        fn ($redis) => $redis->geoAdd('places', 1, 2, 'here'),
+        fn ($redis) => $redis->sMove('from', 'to', 'x'),
+        fn ($redis) => $redis->bitOp('OR', 'c', 'a', 'b'),
+        fn ($redis) => $redis->move('key', 1),
+        fn ($redis) => $redis->rawCommand('JSON.SET', 'key', '$', '1'),
+        fn ($redis) => $redis->eval("return redis.call('rpush', KEYS[1], 'job')", ['queue'], 1),
+        fn ($redis) => $redis->eval("return redis.pcall('zcard', KEYS[1])", ['later'], 1),
+    ];
+    foreach ($writes as $number => $write) {
+        $forms = [$write, fn ($redis) => $write($redis->multi())->exec(), fn ($redis) => $write($redis->pipeline())->exec()];
+        expect([$number, array_map(fn ($form) => thrown(fn () => $form(connect($urls[0]))), $forms)], [$number, array_fill(0, 3, 'UNSUPPORTED')]);
+    }
+    $redis = connect($urls[1]);
+    expect(thrown(fn () => $redis->eval('while true do end')), 'TOOBIG');
+    expect(thrown(fn () => $redis->select(9)), 'NONAMESPACE');
+    expect([$redis->rawCommand('CLUSTER', 'INFO'), $redis->rawCommand('CLIENT', 'TRACKING', 'ON')], [false, false]);
+}
+
 // Calls `$step($url, $number)` on the nodes in turn, until 30 calls have succeeded after the leader was killed.
 // Returns the URL of a survivor, the results of the calls that did not throw by their numbers, and the number of the others.
 function through_failover(array $urls, callable $step): array
