@@ -24,7 +24,7 @@ struct CommandInfo;
 // What the steps need of the connection that sent them.
 struct ProcedureCaller {
   ProcedureCursors cursors;
-  GroupId home;
+  Databases databases;
   // Of the last run:
   bool has_flushed = false;  // unless its writes were discarded
   bool has_written = false;  // it has run an operation that may write
@@ -42,7 +42,7 @@ class Computation {
   ProcedureCaller& caller() const { return caller_; }
   ProcedureCursors& cursors() const { return caller_.cursors; }
   bool IsOwnDatabase(std::optional<std::int64_t> number) const {
-    return number && NamespaceOfDatabase(*number, caller_.home) == rows_.group();
+    return number && caller_.databases.NamespaceOf(*number) == rows_.group();
   }
   RespWriter& reply() { return writer_; }
   std::string& reply_bytes() const { return out_; }

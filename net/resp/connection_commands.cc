@@ -60,12 +60,24 @@ bool MaySelect(Session& call, GroupId group) {
   return false;
 }
 
+// Empty if the namespace was dropped, and the connection has not kept its name.
+std::string KnownName(const Session& call, GroupId group) {
+  if (!call.node().view.IsDropped(group)) return NameOfSpace(call.node(), group);
+  const std::optional<LoginNamespace>& login = call.state().login_namespace;
+  return login && login->group == group ? login->name : "";
+}
+
 // A login's pin is not checked here: some clients ignore a failed AUTH or SELECT, and would continue unpinned.
 std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
   service::Scope scope{group, mode, call.connection().scope().reads_stale};
-  if (mode) return call.node().service.Select(call.id(), scope);
-  if (const auto& login = call.state().login_namespace) scope.required_mode = login->mode;
-  call.node().service.SetScope(call.id(), scope);
+  if (mode) {
+    if (auto other = call.node().service.Select(call.id(), scope)) return other;
+  } else {
+    if (const auto& login = call.state().login_namespace) scope.required_mode = login->mode;
+    call.node().service.SetScope(call.id(), scope);
+  }
+  SelectedNamespace& selected = call.state().selected;
+  if (selected.group != group) selected = {KnownName(call, group), group, group};
   return std::nullopt;
 }
 
@@ -146,6 +158,15 @@ bool LogInByName(Session& call, std::string_view name, std::string_view password
   return false;
 }
 
+// Some libraries ignore a failed SELECT. Their commands must not run in the previous namespace, so the connection leaves it.
+void SelectDropped(Session& call, GroupId group) {
+  if (group != call.connection().scope().group && !IsInTransaction(call)) Enter(call, group);
+  call.Error(
+      absl::StrCat("NONAMESPACE the namespace with ID ", group.value(),
+                   " was dropped, and a restored one has a new ID; see NS.LIST, or log in as "
+                   "user@namespace"));
+}
+
 }  // namespace
 
 void RunQuit(Session& call, Words /*words*/) {
@@ -205,8 +226,9 @@ void RunAuth(Session& call, Words words) {
 void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
-  const std::optional<GroupId> group = NamespaceOfDatabase(*number, call.home());
+  const std::optional<GroupId> group = call.databases().NamespaceOf(*number);
   if (group && !MaySelect(call, *group)) return;
+  if (group && call.node().view.IsDropped(*group)) return SelectDropped(call, *group);
   if (!group || !call.node().view.ModeOf(*group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
     if (group && call.AwaitCatalogue()) return;

@@ -132,9 +132,11 @@ SetOptions ParseSetOptions(Words words, const TxnClock& clock) {
 
 }  // namespace
 
-std::optional<GroupId> NamespaceOfDatabase(std::int64_t number, GroupId home) {
+std::optional<GroupId> Databases::NamespaceOf(std::int64_t number) const {
   if (number < 0 || number >= kEveryGroup.value()) return std::nullopt;
-  return number == 0 ? home : GroupId(static_cast<std::uint32_t>(number));
+  if (number == 0) return home;
+  const GroupId id(static_cast<std::uint32_t>(number));
+  return id == selected_as ? selected : id;
 }
 
 OpsFormatter Failing(std::string error) {

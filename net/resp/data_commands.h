@@ -31,9 +31,17 @@ struct TxnDraft {
 using OpResults = std::span<const OpResult>;
 using OpsFormatter = std::function<void(OpResults ops, const service::Result&, ValueWriter&)>;
 
-// The namespace that a Redis database number stands for, whether it exists or not. Database 0 is the connection's `home`,
-// because libraries name it when they were given no database; any other number is an ID. nullopt: it is out of range.
-std::optional<GroupId> NamespaceOfDatabase(std::int64_t number, GroupId home);
+// What the Redis database numbers of a connection stand for. Database 0 is its `home`, because libraries name it when they were
+// given no database; any other number is an ID.
+struct Databases {
+  GroupId home;
+  GroupId selected;
+  GroupId
+      selected_as;  // its ID at that time, which libraries repeat after the namespace was replaced
+
+  // Whether it exists or not. nullopt: the number is out of range.
+  std::optional<GroupId> NamespaceOf(std::int64_t number) const;
+};
 
 inline constexpr const char* kBadSyntax = "ERR syntax error";
 inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";

@@ -50,8 +50,7 @@ bool RunsDuringMulti(const CommandInfo& info) {
 bool MayQueue(const Session& session, const CommandInfo& info, Words words) {
   if (info.run != RunSelect) return info.may_be_queued();
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
-  return number &&
-         NamespaceOfDatabase(*number, session.home()) == session.connection().scope().group;
+  return number && session.databases().NamespaceOf(*number) == session.connection().scope().group;
 }
 
 std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
@@ -68,6 +67,29 @@ std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& 
   // A script's writes are checked as it makes them.
   return WhyForbidden(node, user, info.run == RunEval ? Access::kRead : info.access,
                       NameOfSpace(node, session.connection().scope().group));
+}
+
+bool UsesSelectedNamespace(const CommandInfo& info) {
+  return info.access >= Access::kRead && info.grant_subject() == GrantSubject::kSelectedNamespace;
+}
+
+// Some libraries look for the master again after this error, and the others after a lost connection.
+void SendToSentinel(Session& session) {
+  RefuseCommand(session, NotServedText(session.node(), session.port().group));
+  session.End();
+}
+
+// true: it has replied with an error. This precedes the check of grants, which needs the namespace's name.
+bool RefusesForDrop(Session& session, const CommandInfo& info) {
+  if (session.port().is_of_namespace() && session.node().view.IsDropped(session.port().group)) {
+    SendToSentinel(session);
+    return true;
+  }
+  ClientState& state = session.state();
+  if (!session.awaits_namespace() || !UsesSelectedNamespace(info)) return false;
+  state.multi.has_lost_watches |= info.run == RunWatch;
+  RefuseCommand(session, NoNamespaceError(state.selected.name).message());
+  return true;
 }
 
 // Whether the command needs the namespace of its port, which this node does not serve.
@@ -133,21 +155,17 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
   if (!HasArity(*info, words.size()))
     return RefuseCommand(
         session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
+  if (RefusesForDrop(session, *info)) return;
   if (const auto why = WhyNotPermitted(session, *info, words))
     return RefuseCommand(session, why->message());
-  if (session.state().has_failed_login && info->access >= Access::kRead &&
-      info->grant_subject() == GrantSubject::kSelectedNamespace) {
+  if (session.state().has_failed_login && UsesSelectedNamespace(*info)) {
     // A client that has ignored the failure logs in again only on a new connection.
     RefuseCommand(session,
                   "NOAUTH not applied: the login as user@namespace has failed, so this connection "
                   "has no namespace; connect and log in again");
     return session.End();
   }
-  if (IsUnserved(session, *info)) {
-    // Some libraries look for the master again after this error, and the others after a lost connection.
-    RefuseCommand(session, NotServedText(session.node(), session.port().group));
-    return session.End();
-  }
+  if (IsUnserved(session, *info)) return SendToSentinel(session);
   if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));

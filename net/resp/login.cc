@@ -1,5 +1,6 @@
 // What a login opens on its connection, and when that ends: at RESET, at a login as another user, and when a reload of the
 // users file takes away the grant that it needs. A login as the same user, which libraries repeat, ends nothing.
+// A namespace that it has selected lasts as long as its name.
 #include <utility>
 
 #include "net/api/errors.h"
@@ -47,6 +48,27 @@ void Session::OnUsersChanged() {
     DropWatch();
     sessions_.woken.push_back(id_);
   }
+}
+
+bool Session::awaits_namespace() const {
+  const SelectedNamespace& selected = state_.selected;
+  return !selected.name.empty() && selected.group == connection_.scope().group &&
+         node().view.IsDropped(selected.group);
+}
+
+void Session::FollowReplacedNamespaces() {
+  if (port_.kind != RespPort::Kind::kClient) return;  // Sentinel names the new port
+  const NodeView& view = node().view;
+  if (auto& login = state_.login_namespace; login && view.IsDropped(login->group))
+    login->group = view.FindNamespace(login->name).value_or(login->group);
+  if (!awaits_namespace()) return;
+  const std::optional<GroupId> successor = view.FindNamespace(state_.selected.name);
+  if (!successor) return;
+  service::Scope scope = connection_.scope();
+  scope.group = state_.selected.group = *successor;
+  node().service.SetScope(id_, scope);
+  // The versions of two namespaces can be equal by chance.
+  state_.multi.has_lost_watches |= connection_.is_watching();
 }
 
 std::optional<Error> Session::WhyLacks(Access access, std::string_view name_space) const {

@@ -54,7 +54,7 @@ void Queue(Session& call, Words words, const auto& make) {
 }
 
 ProcedureCaller CallerOf(Session& call) {
-  return {{call.sessions().cursors, call.sessions().caches.cursors}, call.home()};
+  return {{call.sessions().cursors, call.sessions().caches.cursors}, call.databases()};
 }
 
 // No step starts once the transaction has used the time of one script.
@@ -133,6 +133,10 @@ void RunExec(Session& call, Words /*words*/) {
     return DiscardTransaction(call, [](const service::Result&, ValueWriter& out) {
       out.Error(ExecAbortedError().message());
     });
+  }
+  if (call.state().multi.has_lost_watches) {
+    return DiscardTransaction(call,
+                              [](const service::Result&, ValueWriter& out) { out.NullArray(); });
   }
   Multi multi = std::exchange(call.state().multi, {});
   if (std::any_of(multi.commands.begin(), multi.commands.end(),

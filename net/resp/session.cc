@@ -298,6 +298,7 @@ bool Session::Run(RespReader::Found found) {
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
   if (!has_run_before()) ++commands_;
   last_at_ = node().now.mono;
+  FollowReplacedNamespaces();
   Dispatch(found, info);
   if (must_wait()) return false;
   ForgetWaits();

@@ -71,6 +71,7 @@ struct Multi {
   };
   bool is_open = false;
   bool has_failed = false;        // a command was refused, so EXEC will be
+  bool has_lost_watches = false;  // their namespace was dropped, so the keys count as changed
   Access access = Access::kOpen;  // the most that a queued command needs in the namespace
   TxnDraft draft = {};
   std::vector<Queued> commands = {};
@@ -87,6 +88,14 @@ struct LoginNamespace {
   friend bool operator==(const LoginNamespace&, const LoginNamespace&) = default;
 };
 
+// The namespace that a login, SELECT or NS.USE has entered. If it is dropped, the connection continues in the next one of that
+// name, as after a restore. Grants go by name too.
+struct SelectedNamespace {
+  std::string name;  // empty: there is none to follow
+  GroupId group = kDefaultNamespace;
+  GroupId first_group = kDefaultNamespace;  // when it was entered
+};
+
 // What a client has set on its connection, beyond what the service keeps.
 struct ClientState {
   std::string name;
@@ -95,6 +104,7 @@ struct ClientState {
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
   std::optional<LoginNamespace> login_namespace;
+  SelectedNamespace selected;
   // Its first login named a namespace and has not succeeded, so its commands are not meant for the default one.
   bool has_failed_login = false;
 
@@ -189,10 +199,12 @@ class Session final : public Call {
 
   service::ConnectionId id() const { return id_; }
   RespPort port() const { return port_; }
-  // The namespace that database 0 stands for.
-  GroupId home() const {
-    return state_.login_namespace ? state_.login_namespace->group : port_.group;
+  Databases databases() const {
+    return {state_.login_namespace ? state_.login_namespace->group : port_.group,
+            state_.selected.group, state_.selected.first_group};
   }
+  // The selected namespace was dropped, and no other has its name yet.
+  bool awaits_namespace() const;
   const service::ConnectionView& connection() const { return connection_; }
   ClientState& state() { return state_; }
   const ClientState& state() const { return state_; }
@@ -233,6 +245,7 @@ class Session final : public Call {
   bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
   std::optional<quorate::Error> WhyLacks(Access access, std::string_view name_space) const;
   void CloseBackup();
+  void FollowReplacedNamespaces();
   RespLimits Limits() const;
   bool FormatResults();
   // Of the result's transaction at this position.

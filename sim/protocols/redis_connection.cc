@@ -56,8 +56,8 @@ void RedisConnection::AddScope(const service::Scope& scope, Wording& wording,
     commands.push_back({{scope.reads_stale ? "READONLY" : "READWRITE"}, redis::kOk});
   if (scope.group == old.group && scope.required_mode == old.required_mode) return;
   const std::optional<std::string> name = client_.node().NameOf(scope.group);
-  // The command would wait, or be refused.
-  if (!name || !sent_.empty() || relay().is_watching())
+  // The command would wait or be refused, or the session would first follow its namespace's name.
+  if (!name || !sent_.empty() || relay().is_watching() || session_.awaits_namespace())
     return relay().SetScope({}, {scope.group, scope.required_mode, old.reads_stale});
   redis::Words words = {"NS.USE", *name};
   if (scope.required_mode) {
@@ -74,6 +74,9 @@ bool RedisConnection::Send(const service::Request& request,
   if (execute != nullptr && !ShapeOf(*execute->txn).Fits(node_.settings.engine.kv.txn_sizes()))
     return false;
   if (std::holds_alternative<service::Unwatch>(request) && !connection.is_watching()) return false;
+  // The session would refuse the command by itself, or send it to the next namespace of that name.
+  const GroupId group = connection.scope().group;
+  if (group == session_.state().selected.group && node_.context.view.IsDropped(group)) return false;
   relay().has_watched_keys = connection.is_watching();
   std::vector<redis::Immediate> commands;
   AddScope(connection.scope(), wording, commands);

@@ -23,6 +23,32 @@ REDIS_CLIENTS = {'redis-py': ('/usr/bin/python3', 'py'), 'ioredis': ('node', 'mj
                  'Predis': ('php', 'php')}
 OTHER_CLIENTS = {'gRPC': ('/usr/bin/python3', 'py'), 'etcd': ('sh', 'sh')}
 
+# These use the client port.
+LOGIN_CLIENTS = {
+    'login-ioredis': ('node', 'mjs', """import Redis from 'ioredis';
+const db = new Redis({port: 7002, username: 'app@carts', password: 'any'});
+setInterval(async () => console.log(await db.set('login-ioredis', 1).catch(String)), 100);"""),
+    'select-redis-py': ('/usr/bin/python3', 'py', """import redis, time
+db = redis.Redis(port=7003, db=1)
+while not time.sleep(0.1):
+    try:
+        print(db.set('select-redis-py', 1) and 'OK', flush=True)
+    except redis.RedisError as error:
+        print(error, flush=True)"""),
+    'pooled-phpredis': ('php', 'php', """<?php
+for (;; usleep(100000)) {
+    try {
+        $db = new Redis();
+        $db->pconnect('127.0.0.1', 7001);
+        $db->auth(['app@carts', 'any']);
+        $db->select(0);
+        echo $db->set('pooled-phpredis', 1) ? "OK\\n" : "false\\n";
+    } catch (RedisException $error) {
+        echo $error->getMessage(), "\\n";
+    }
+}"""),
+}
+
 # These connect for each write, and try the next Sentinel only if they cannot connect to the first.
 PERL_CLIENT = """$| = 1; $SIG{PIPE} = 'IGNORE';
 while (1) {
@@ -67,6 +93,26 @@ class FailoverMatrixTest(unittest.TestCase):
         for other in ('default', 'carts'):
             with Client(7001, other) as client:
                 self.assertEqual(client.retry('EXISTS', *map(str.lower, running)), len(running) if other == namespace else 0)
+
+    def test_redis_clients_write_again_after_a_drop_and_restore(self):
+        running = self.start(REDIS_CLIENTS, lambda source: without_timeouts(source.replace('default', 'carts')))
+        for name, (program, suffix, source) in LOGIN_CLIENTS.items():
+            (self.directory / f'{name}.{suffix}').write_text(source)
+            running[name] = self.enterContext(Example([program, f'{name}.{suffix}'], self.directory))
+            running[name].next_write(0)
+        backup = self.directory / 'carts.backup'
+        self.cluster('backup', backup, '--ns', 'carts')
+        for pause in (0, 2):
+            self.cluster('ns', 'drop', 'carts')
+            time.sleep(pause)
+            self.cluster('restore', backup, '--ns', 'carts')
+            restored = time.monotonic()
+            print(pause, {name: round(client.next_write(restored) - restored, 2) for name, client in running.items()}, flush=True)
+        with Client(7001) as default, Client(7001, 'carts') as carts:
+            keys = list(map(str.lower, running))
+            carts.retry('DEL', *keys)
+            wait_until(lambda: carts('EXISTS', *keys) == len(keys), 'all write to the restored namespace')
+            self.assertEqual(default.retry('EXISTS', *keys), 0)
 
     def test_perl_clients_skip_a_partitioned_sentinel(self):
         running = [self.enterContext(Example(['perl', f'-M{module}', '-e', PERL_CLIENT, module, namespace], self.directory))

@@ -260,13 +260,92 @@ TEST(LoginNamespace, AQueuedSelectNeedsNoStrongNamespace) {
             "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 }
 
-TEST(LoginNamespace, ADroppedNamespaceStaysDatabaseZeroUntilTheNextLogin) {
-  TestClient client;
-  CreateNamespaces(client.node());
-  client.Send("AUTH app@orders secret\nNS.DROP orders\nNS.CREATE orders strong\n");
-  EXPECT_TRUE(client.Send("SELECT 0\n").starts_with("-NONAMESPACE"));
-  EXPECT_TRUE(client.Send("GET name\n").starts_with("-NONAMESPACE"));
-  EXPECT_EQ(client.Send("AUTH app@orders secret\nSELECT 0\nGET name\n"), "+OK\r\n+OK\r\n$-1\r\n");
+void ReplaceOrders(TestClient& admin) {
+  admin.Send("NS.DROP orders\nNS.CREATE orders strong\nNS.USE orders\nSET name restored\n");
+}
+
+TEST(DroppedNamespace, AConnectionContinuesInTheNextOneOfItsName) {
+  for (const char* greeting :
+       {"AUTH app@orders secret\n", "AUTH app@orders~strong secret\nREADONLY\n", "NS.USE orders\n",
+        "NS.USE orders strong\n", "SELECT 1\n", "AUTH app@jobs secret\nNS.USE orders\n"}) {
+    SCOPED_TRACE(greeting);
+    TestNode node;
+    CreateNamespaces(node);
+    TestClient admin(node);
+    TestClient client(node);
+    client.Send(greeting);
+    service::Scope scope = client.session().connection().scope();
+    admin.Send("NS.DROP orders\nNS.CREATE other strong\n");
+    EXPECT_TRUE(client.Send("SET name lost\n").starts_with("-NONAMESPACE ns=orders:"));
+    EXPECT_TRUE(client.Send("SELECT 1\n").starts_with("-NONAMESPACE"));
+    for (int round = 0; round < 2; ++round) {
+      ReplaceOrders(admin);
+      EXPECT_EQ(client.Send("GET name\nSELECT 1\nMULTI\nSELECT 1\nEXEC\n"),
+                "$8\r\nrestored\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+      scope.group = admin.session().connection().scope().group;
+      EXPECT_EQ(client.session().connection().scope(), scope);
+    }
+  }
+}
+
+TEST(DroppedNamespace, DatabaseZeroFollowsTheNameOfTheLogin) {
+  for (const char* meanwhile : {"PING\n", "SELECT 0\n", "AUTH app@orders secret\n"}) {
+    TestNode node;
+    CreateNamespaces(node);
+    TestClient admin(node);
+    TestClient client(node);
+    client.Send("AUTH app@orders secret\nNS.USE jobs\n");
+    admin.Send("NS.DROP orders\n");
+    client.Send(meanwhile);
+    ReplaceOrders(admin);
+    EXPECT_EQ(client.Send("SELECT 0\nGET name\n"), "+OK\r\n$8\r\nrestored\r\n") << meanwhile;
+  }
+}
+
+TEST(DroppedNamespace, AGrantOnItsNameAloneIsEnough) {
+  TestNode node;
+  CreateNamespaces(node);
+  const std::string user =
+      absl::StrCat(R"({"password": ")", DigestOfPassword("secret", "salt"), R"(", "may": )");
+  node.SetUsers(Users::Parse(absl::StrCat(R"({"app": )", user, R"({"orders": "write"}}, "root": )",
+                                          user, R"({"*": "admin"}}})"),
+                             "users")
+                    .value());
+  TestClient admin(node);
+  TestClient client(node);
+  client.Send("AUTH app@orders secret\n");
+  admin.Send("AUTH root secret\nNS.DROP orders\n");
+  EXPECT_TRUE(client.Send("GET name\n").starts_with("-NONAMESPACE ns=orders:"));
+  ReplaceOrders(admin);
+  EXPECT_EQ(client.Send("GET name\n"), "$8\r\nrestored\r\n");
+}
+
+TEST(DroppedNamespace, ItsWatchedKeysCountAsChanged) {
+  for (const auto& [before, meanwhile] :
+       {std::pair{"WATCH absent\n", "PING\n"}, std::pair{"PING\n", "WATCH absent\n"}}) {
+    TestNode node;
+    CreateNamespaces(node);
+    TestClient admin(node);
+    TestClient client(node);
+    client.Send(absl::StrCat("NS.USE orders\n", before));
+    admin.Send("NS.DROP orders\n");
+    client.Send(meanwhile);
+    ReplaceOrders(admin);
+    EXPECT_EQ(client.Send("MULTI\nINCR n\nEXEC\n"), "+OK\r\n+QUEUED\r\n*-1\r\n") << before;
+    EXPECT_EQ(client.Send("WATCH n\nMULTI\nINCR n\nEXEC\n"),
+              "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n");
+  }
+}
+
+TEST(DroppedNamespace, ANewConnectionThatSelectsItsIdHasNoNamespace) {
+  TestNode node;
+  CreateNamespaces(node);
+  TestClient admin(node);
+  ReplaceOrders(admin);
+  TestClient client(node);
+  EXPECT_TRUE(client.Send("SELECT 1\n").starts_with("-NONAMESPACE the namespace with ID 1 was"));
+  EXPECT_TRUE(client.Send("SET name lost\n").starts_with("-NONAMESPACE"));
+  EXPECT_EQ(client.Send("SELECT 0\nGET name\n"), "+OK\r\n$7\r\ndefault\r\n");
 }
 
 TEST(LoginNamespace, ThePasswordAloneDoesNotReplaceAFailedLogin) {

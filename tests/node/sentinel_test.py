@@ -94,6 +94,20 @@ class SentinelTest(unittest.TestCase):
             self.assertEqual(default('MGET', 'kept', 'order'), [b'1', None])
             self.assertEqual(admin.pipeline([['NS.USE', 'orders'], ['GET', 'order']]), ['OK', b'1'])
 
+    def test_the_port_of_a_dropped_namespace_sends_its_clients_to_sentinel(self):
+        with Client(7001) as admin, DevClient(1, CARTS) as idle:
+            idle.retry('DEL', 'absent')
+            time.sleep(2 * MASTER_POLL_SECONDS)
+            admin.retry('NS.DROP', 'carts')
+            new_port = DEFAULT + admin.retry('NS.CREATE', 'carts', 'eventual')
+            self.assertRaises(ConnectionError, idle.read)
+        for words in (['PING'], ['AUTH', 'app@carts', 'any'], ['SET', 'key', 1]):
+            with DevClient(1, CARTS) as late:
+                self.assertRegex(late(*words), '^READONLY .*from Sentinel again')
+                self.assertRaises(ConnectionError, late.read)
+        wait_until(lambda: isinstance(master_at(1, 'carts'), list), 'the namespace has a master')
+        self.assertEqual(int(master_at(1, 'carts')[1]), new_port)
+
     def test_a_transfer_is_published_and_closes_no_connection(self):
         # A Sentinel polls for the master. If setUp has just moved it from node 2, a move back before the next poll is no change.
         time.sleep(2 * MASTER_POLL_SECONDS)
