@@ -55,6 +55,7 @@ python_tests = {
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
   'cold_reads_test': [quorate_node, hung_disk],
+  'copy_test': [quorate, quorate_node],
   'damage_test': [quorate_node],
   'deployment_test': [quorate, quorate_node],
   'descriptors_test': [quorate_node],

@@ -108,8 +108,10 @@ class OperatorTest(unittest.TestCase):
         self.create(3)
         self.cluster.add_namespace('carts')
         self.shell('quorate put apples 3 --ns carts; quorate put pears 5 --ns carts')
+        carts = self.enterContext(self.cluster.client(1, 'carts'))
+        carts.pipeline([('HSET', 'cart:ann', 'plums', b'\xff\n'), ('EXPIREAT', 'cart:ann', 4_000_000_000), ('SADD', 'cart:bob', 'figs')])
         self.assertRegex(self.shell('quorate ns quota carts --keys 9; quorate ns quota carts --bytes 9000'),
-                         r'keys +2 +9\nbytes +\d+ +9000\n$')
+                         r'keys +4 +9\nbytes +\d+ +9000\n$')
         for node in 2, 3:
             self.assertEqual(self.shell(f'quorate ns transfer carts {node}'), f'node {node} leads carts\n')
             self.assertEqual(admin_api.metrics(self.cluster, 1)['namespace_is_leader{namespace="carts"}'], 0)
@@ -118,13 +120,16 @@ class OperatorTest(unittest.TestCase):
         with socket.create_server(('127.0.0.1', 0)) as proxy:
             threading.Thread(target=relay_until_the_first_page, args=[proxy], daemon=True).start()
             output = self.shell(f'quorate backup monday.backup --at 127.0.0.1:{proxy.getsockname()[1]},127.0.0.1:7002')
-        self.assertRegex(output, '(?s)is written: 2 keys.*cannot read namespace default.*trying another node')
+        self.assertRegex(output, '(?s)is written: 4 keys.*cannot read namespace default.*trying another node')
         self.shell('quorate del apples --ns carts; quorate put pears 6 --ns carts')
+        carts.pipeline([('DEL', 'cart:ann'), ('SREM', 'cart:bob', 'figs'), ('SADD', 'cart:bob', 'limes')])
         self.assertIn('select one with --ns', self.shell('quorate restore monday.backup --as other', 64))
         self.assertIn('already holds', self.shell('quorate restore monday.backup --ns default --as carts', 1))
         self.assertIn('no incomplete restore', self.shell('quorate restore --abandon --ns carts', 1))
         self.shell(re.search(r'## Getting deleted keys back.*?```shell\n(.*?)```', BACKUPS_PAGE.read_text(encoding='utf-8'), re.DOTALL)[1])
-        self.assertEqual(self.enterContext(self.cluster.client(1, 'carts')).rows(), {'apples': '3', 'pears': '6'})
+        self.assertEqual(carts.pipeline([('MGET', 'apples', 'pears'), ('HGETALL', 'cart:ann'), ('EXPIRETIME', 'cart:ann'),
+                                         ('SMEMBERS', 'cart:bob'), ('DBSIZE',)]),
+                         [[b'3', b'6'], [b'plums', b'\xff\n'], 4_000_000_000, [b'limes'], 4])
 
     def test_errors_name_what_was_wrong_and_json_has_no_controls(self):
         client = self.create()

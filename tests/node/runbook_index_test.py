@@ -19,7 +19,7 @@ RUNBOOKS = {
     },
     'backups.md': {
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
-        'Getting deleted keys back': 'operator_test.py:a_deleted_key',
+        'Getting deleted keys back': 'operator_test.py:a_deleted_key copy_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore restore_test.py:giving_up',
         'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
         'An old copy in a running cluster': 'old_disk_test.py',

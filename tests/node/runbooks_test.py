@@ -226,8 +226,11 @@ class ForkedLogTest(Runbook):
                 rescue.terminate()
 
         wait_until_ready(cluster, 1, 2)
+        application = self.enterContext(cluster.client(2))
+        application.retry('AUTH', 'ann@carts', 'secret')
         self.shell(command('quorate ns drop'))
         self.shell(command('quorate restore'))
+        self.assertEqual(application.retry('GET', 'forgotten'), b'old')
 
         self.join(4)
         self.shell(command('quorate members replace'), {'db4:7100': peer(4)})

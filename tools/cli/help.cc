@@ -83,6 +83,18 @@ constexpr HelpTopic kTopics[] = {
      "With --json, prints [[key, value, key, value, …], next], where next is the key to continue\n"
      "from, or null at the end.",
      "range\nrange user: 'user;' --limit 20"},
+    {"copy", "KEY… --from NAMESPACE --to NAMESPACE", "copy keys to another namespace",
+     "Copies the exact bytes and the expiry time of each key, also of hashes and sets. A key that\n"
+     "exists in the target is left as it is. In an eventual target that check is not atomic, so a\n"
+     "concurrent write can be overwritten. The command can be repeated.\n"
+     "  --prefix TEXT  instead of KEY…, copy the keys that start with TEXT\n"
+     "  --all          instead of KEY…, copy all keys\n"
+     "  --replace      overwrite the keys that exist in the target\n"
+     "  --check        change nothing; print what would be copied\n"
+     "Exit code 1 if a KEY is missing or keeps another value, or if no key has the prefix.\n"
+     "In KEY and TEXT, \\xNN is a byte and \\\\ a backslash, as `range` prints them.",
+     "copy apples pears --from carts-monday --to carts\n"
+     "copy --prefix cart: --from carts-monday --to carts --replace"},
     {"watch", "PREFIX [--rows | --resume TOKEN]", "print changes of keys as they happen",
      "Prints one line per change: put or delete, the key and the value, separated by tabs. If its\n"
      "node fails, it resumes on another one. If changes cannot be delivered, as after a mode "

@@ -31,6 +31,7 @@ int Run(const std::string& verb, Args args, Form form) {
   if (verb == "ns") return RunSpaces(std::move(args), form);
   if (verb == "members") return RunMembers(std::move(args), form);
   if (verb == "clock") return RunClock(std::move(args), form);
+  if (verb == "copy") return RunCopy(std::move(args), form);
   if (verb == "backup") return RunBackup(std::move(args), form);
   if (verb == "import") return RunImport(std::move(args), form);
   if (verb == "restore") return RunRestore(std::move(args), form);

@@ -11,6 +11,7 @@ cli_lib = static_library(
   'bring_up.cc',
   'connection.cc',
   'conflicts.cc',
+  'copy.cc',
   'data_verbs.cc',
   'dev_cluster.cc',
   'dev_load.cc',

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <numeric>
 #include <thread>
 #include <utility>
 
@@ -90,6 +91,29 @@ RespReply RetryingClient::Try(const Command& command, const Check& is_final,
                                             reply->text.empty() ? "" : ": ", reply->text));
     }
     std::this_thread::sleep_for(pause);
+  }
+}
+
+void RetryingClient::TryAll(std::span<const Command> commands,
+                            const std::function<void(std::size_t, const RespReply&)>& take) {
+  std::vector<std::size_t> waiting(commands.size());
+  std::ranges::iota(waiting, std::size_t{0});
+  while (!waiting.empty()) {
+    // The first goes alone: it connects, and waits for an outage to end.
+    take(waiting.front(), Try(commands[waiting.front()]));
+    const std::vector<std::size_t> sent(waiting.begin() + 1, waiting.end());
+    waiting.clear();
+    for (const std::size_t i : sent) connection_.value().Send(commands[i]);
+    for (const std::size_t i : sent) {
+      const absl::StatusOr<RespReply> reply =
+          connection_ ? connection_->Receive(kReplyMs) : absl::UnavailableError("");
+      if (!reply.ok()) connection_.reset();
+      if (reply.ok() && !IsTemporaryError(*reply)) {
+        take(i, *reply);
+      } else {
+        waiting.push_back(i);
+      }
+    }
   }
 }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,10 @@ class RetryingClient {
   // The temporary error `lasting` is returned after two seconds.
   RespReply Try(const Command& command, const Check& is_final = nullptr,
                 std::string_view lasting = {});
+  // As `Try` for each command, in one pipeline. `take` gets each position with its reply as that arrives, so a command that is
+  // retried comes after later ones. It must not use this client; if it throws, the client cannot be used again.
+  void TryAll(std::span<const Command> commands,
+              const std::function<void(std::size_t, const RespReply&)>& take);
   // As `Try`, but throws errors.
   RespReply Ask(const Command& command, const Check& is_final = nullptr);
   // Without retries, for a command that depends on the state of the connection.

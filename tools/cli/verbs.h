@@ -12,6 +12,7 @@ int RunVerify(Args args, Form form);   // a local cluster under faults
 int RunSpaces(Args args, Form form);   // ns
 int RunMembers(Args args, Form form);  // members
 int RunClock(Args args, Form form);
+int RunCopy(Args args, Form form);
 int RunBackup(Args args, Form form);
 int RunImport(Args args, Form form);
 int RunRestore(Args args, Form form);
