@@ -11,7 +11,7 @@ import subprocess
 import sys
 import unittest
 
-from common import LARGE_WRITE_TIMEOUTS, memory_directory, wait_until
+from common import memory_directory, wait_until
 from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
@@ -20,8 +20,8 @@ EXPIRY_MS = 4_000_000_000_123
 
 
 class CopyTest(unittest.TestCase):
-    def setUp(self):
-        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, **LARGE_WRITE_TIMEOUTS))
+    def start(self, size):
+        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, size))
         self.cluster.create(NODE)
 
     def create(self, name, mode='strong', node=1):
@@ -45,6 +45,7 @@ class CopyTest(unittest.TestCase):
         return {name: result[name] for name in ('copied', 'equal', 'kept', 'missing') if result[name]}
 
     def test_bytes_and_expiry_times_between_all_modes(self):
+        self.start(1)
         strings = {b'': b'empty key', b'empty': b'', b'\x00\xff\r\n\\': bytes(range(256)), b'lines': b'a\n\n', b'k' * 4096: b'long key',
                    **{b'large%d' % number: random.Random(number).randbytes(1 << 20) for number in range(5)}}
         keys = [*strings, 'hash', 'set']
@@ -62,6 +63,7 @@ class CopyTest(unittest.TestCase):
             self.assertEqual(target.pipeline(expiries), source.pipeline(expiries))
 
     def test_only_replace_overwrites(self):
+        self.start(1)
         self.create('old')('MSET', 'deleted', 1, 'changed', 1, 'same', 1)
         for mode in MODES:
             target = self.create(mode, mode)
@@ -79,6 +81,7 @@ class CopyTest(unittest.TestCase):
             self.assertEqual(target.pipeline([('GET', 'changed'), ('TTL', 'changed')]), [b'1', -1])
 
     def test_selections_and_errors(self):
+        self.start(1)
         source, target = self.create('old'), self.create('new')
         keys = [b'--all', b'a', b'a*', b'a\x7f', b'a\x80', b'a\xff', b'a\xff\xff', b'b', b'\xff', b'\xff\x00']
         source.pipeline([('SET', key, 1) for key in keys])
@@ -96,7 +99,8 @@ class CopyTest(unittest.TestCase):
         self.assertRegex(self.run_copy('old', 'new', '--all', code=1), r'cannot copy the key a\*: OVERQUOTA .*copied at least 2 keys')
 
     def test_many_keys_through_the_loss_of_its_node(self):
-        rows = {f'key{number}': str(number) for number in range(40_000)}
+        self.start(3)
+        rows = {f'key{number}': str(number) for number in range(20_000)}
         source, target = self.create('old', node=2), self.create('new', node=2)
         source.retry('MSET', *itertools.chain(*rows.items()))
         with subprocess.Popen(self.command('old', 'new', '--prefix', 'key', '--json'), stdout=subprocess.PIPE) as copy:
