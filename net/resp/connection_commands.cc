@@ -60,13 +60,6 @@ bool MaySelect(Session& call, GroupId group) {
   return false;
 }
 
-// Empty if the namespace was dropped, and the connection has not kept its name.
-std::string KnownName(const Session& call, GroupId group) {
-  if (!call.node().view.IsDropped(group)) return NameOfSpace(call.node(), group);
-  const std::optional<LoginNamespace>& login = call.state().login_namespace;
-  return login && login->group == group ? login->name : "";
-}
-
 // A login's pin is not checked here: some clients ignore a failed AUTH or SELECT, and would continue unpinned.
 std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
   service::Scope scope{group, mode, call.connection().scope().reads_stale};
@@ -77,7 +70,8 @@ std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> 
     call.node().service.SetScope(call.id(), scope);
   }
   SelectedNamespace& selected = call.state().selected;
-  if (selected.group != group) selected = {KnownName(call, group), group, group};
+  if (selected.group != group)
+    selected = {call.sessions().names.Remember(call.node().view, group), group, group};
   return std::nullopt;
 }
 
@@ -226,7 +220,8 @@ void RunAuth(Session& call, Words words) {
 void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
-  const std::optional<GroupId> group = call.databases().NamespaceOf(*number);
+  const std::optional<GroupId> group = call.databases().NamespaceOf(*number).transform(
+      [&call](GroupId id) { return call.sessions().names.Follow(call.node().view, id); });
   if (group && !MaySelect(call, *group)) return;
   if (group && call.node().view.IsDropped(*group)) return SelectDropped(call, *group);
   if (!group || !call.node().view.ModeOf(*group)) {
@@ -235,10 +230,12 @@ void RunSelect(Session& call, Words words) {
     return call.Error(
         "NONAMESPACE DB index is out of range: NS.LIST lists the namespaces and their IDs");
   }
-  if (*group == call.connection().scope().group) return call.Ok();  // it keeps its pin
-  if (IsInTransaction(call))
-    return call.Error("UNSUPPORTED SELECT is not allowed during MULTI or WATCH");
-  Enter(call, *group);
+  if (*group != call.connection().scope().group) {  // otherwise it keeps its pin
+    if (IsInTransaction(call))
+      return call.Error("UNSUPPORTED SELECT is not allowed during MULTI or WATCH");
+    Enter(call, *group);
+  }
+  if (*number != 0) call.state().selected.number = GroupId(static_cast<std::uint32_t>(*number));
   call.Ok();
 }
 

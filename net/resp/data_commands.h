@@ -36,8 +36,7 @@ using OpsFormatter = std::function<void(OpResults ops, const service::Result&, V
 struct Databases {
   GroupId home;
   GroupId selected;
-  GroupId
-      selected_as;  // its ID at that time, which libraries repeat after the namespace was replaced
+  GroupId selected_as;  // the client's number for it, which is an earlier ID after a restore
 
   // Whether it exists or not. nullopt: the number is out of range.
   std::optional<GroupId> NamespaceOf(std::int64_t number) const;

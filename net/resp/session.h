@@ -28,6 +28,7 @@
 #include "net/resp/computation.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/expiry_counter.h"
+#include "net/resp/known_names.h"
 #include "net/resp/port.h"
 #include "net/resp/scan_cursors.h"
 #include "net/resp/server_stats.h"
@@ -59,6 +60,7 @@ struct Sessions {
   ServerStats stats = {};
   ExpiryCounter expiries = {};
   SharedCaches caches = {};
+  KnownNames names = {};
   std::shared_ptr<script::Interpreter> interpreter = {};  // from the first script on
 };
 
@@ -93,7 +95,7 @@ struct LoginNamespace {
 struct SelectedNamespace {
   std::string name;  // empty: there is none to follow
   GroupId group = kDefaultNamespace;
-  GroupId first_group = kDefaultNamespace;  // when it was entered
+  GroupId number = kDefaultNamespace;  // by which the client knows it; it may be an earlier ID
 };
 
 // What a client has set on its connection, beyond what the service keeps.
@@ -201,7 +203,7 @@ class Session final : public Call {
   RespPort port() const { return port_; }
   Databases databases() const {
     return {state_.login_namespace ? state_.login_namespace->group : port_.group,
-            state_.selected.group, state_.selected.first_group};
+            state_.selected.group, state_.selected.number};
   }
   // The selected namespace was dropped, and no other has its name yet.
   bool awaits_namespace() const;

@@ -337,11 +337,31 @@ TEST(DroppedNamespace, ItsWatchedKeysCountAsChanged) {
   }
 }
 
-TEST(DroppedNamespace, ANewConnectionThatSelectsItsIdHasNoNamespace) {
+TEST(DroppedNamespace, ANewConnectionFollowsItsId) {
+  TestNode node;
+  CreateNamespaces(node);
+  TestClient admin(node);
+  TestClient early(node);
+  admin.Send("NS.DROP orders\n");
+  EXPECT_TRUE(early.Send("SELECT 1\n").starts_with("-NONAMESPACE"));
+  EXPECT_TRUE(early.Send("SET name lost\n").starts_with("-NONAMESPACE ns=orders:"));
+  ReplaceOrders(admin);
+  EXPECT_EQ(early.Send("GET name\n"), "$8\r\nrestored\r\n");
+  for (const char* greeting : {"PING\n", "AUTH app@orders secret\n"}) {
+    TestClient late(node);
+    late.Send(greeting);
+    EXPECT_EQ(late.Send("SELECT 1\nGET name\nCOPY name copy DB 1 REPLACE\n"),
+              "+OK\r\n$8\r\nrestored\r\n:1\r\n");
+  }
+  EXPECT_TRUE(early.Send("AUTH app@jobs secret\nSELECT 1\n").starts_with("+OK\r\n-NOPERM"));
+}
+
+TEST(DroppedNamespace, AConnectionThatSelectsAForgottenIdHasNoNamespace) {
   TestNode node;
   CreateNamespaces(node);
   TestClient admin(node);
   ReplaceOrders(admin);
+  node.sessions().names = {};  // as after a restart
   TestClient client(node);
   EXPECT_TRUE(client.Send("SELECT 1\n").starts_with("-NONAMESPACE the namespace with ID 1 was"));
   EXPECT_TRUE(client.Send("SET name lost\n").starts_with("-NONAMESPACE"));
