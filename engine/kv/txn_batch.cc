@@ -57,7 +57,7 @@ class QuerySource final : public TxnSource {
         limits_(*context.limits) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
-    absl::StatusOr<TxnRow> found(absl::in_place);
+    absl::StatusOr<TxnRow> found = TxnRow();
     if (absl::Status read = Read(key, *found); !read.ok()) found = std::move(read);
     return found;
   }

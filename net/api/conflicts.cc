@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
+#include "engine/base/hex.h"
 #include "engine/eventual/clock.h"
 #include "net/api/data.h"
 #include "net/api/late_guards.h"
@@ -25,8 +25,8 @@ Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cur
   ConflictQuery query{.is_late_only = kinds == ConflictKinds::kLateOnly};
   if (absl::EqualsIgnoreCase(text, "latest")) {
     query.is_latest = true;
-  } else if (text.size() % 2 == 0 && std::ranges::all_of(text, absl::ascii_isxdigit)) {
-    query.from = absl::HexStringToBytes(text);
+  } else if (std::optional<std::string> position = DecodeHex(text)) {
+    query.from = *std::move(position);
   } else if (text.starts_with('\0')) {  // older releases return the position itself
     query.from = text;
   } else {

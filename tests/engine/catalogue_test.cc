@@ -4,6 +4,7 @@
 
 #include <map>
 #include "absl/strings/escaping.h"
+#include "engine/base/hex.h"
 #include "tests/engine/kv_testing.h"
 
 namespace quorate::catalogue_test {
@@ -183,7 +184,7 @@ TEST(Catalogue, ARestoreReservesNamespacesUntilItEndsOrAnotherTakesThem) {
 }
 
 TEST(CatalogueCodec, Format6HasTheClusterIdAndTheRestores) {
-  const std::string stored = absl::HexStringToBytes(
+  const std::string stored = *DecodeHex(
       "060c04000000090706050403020100000000000000000000000000000000020000000200000000076465"
       "6661756c7401000a0000030102030000000001000000016101010a000003010203000000000301010000"
       "00010000000202000000010000000303000000010000000000000001010000000700000000000000");
