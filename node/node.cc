@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <random>
 #include <utility>
 #include <variant>
 
@@ -15,6 +14,7 @@
 #include "node/lives.h"
 #include "node/monitor/audit_log.h"
 #include "node/monitor/monitor_metrics.h"
+#include "node/random.h"
 #include "node/version1_limits.h"
 #include "storage/log/segment_files.h"
 
@@ -46,7 +46,7 @@ Recovered NumberedByDate(Recovered recovered, Now now) {
   const std::uint64_t date =
       static_cast<std::uint64_t>(std::max<std::int64_t>(now.wall.ns, 0) / 1'000'000);
   recovered.last_boot = std::max(recovered.last_boot, BootNumber(date));
-  recovered.boot_nonce = std::random_device()();
+  recovered.boot_nonce = DrawRandom<std::uint32_t>();
   return recovered;
 }
 

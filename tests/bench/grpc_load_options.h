@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <random>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,6 +11,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "node/random.h"
 #include "tools/cli/bench_data.h"
 
 namespace quorate::bench {
@@ -111,7 +111,7 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
   if (arguments.empty() || !workloads.contains(arguments[0])) return std::nullopt;
   LoadOptions options;
   std::tie(options.workload, options.get_percent) = workloads.at(arguments[0]);
-  options.data.seed = std::random_device()();
+  options.data.seed = DrawRandom<std::uint32_t>();
   for (std::size_t i = 1; i < arguments.size(); ++i) {
     const std::string& flag = arguments[i];
     if (flag == "--stale") {

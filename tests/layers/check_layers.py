@@ -141,7 +141,8 @@ WORDS = [
     ('engine/*', r'\bthrow\b', [], 'the engine throws nothing'),
     ('engine/*', r'\b(rand|srand|random|getenv|time)\s*\(', [], 'the engine is pure'),
     ('sim/*', r'\b(float|double)\b', ['sim/cli/*'], 'no floating point in a decision of the simulator'),
-    ('sim/*', r'\bstd::(shuffle|random_device|\w+_distribution|hash)\b', [], 'random choices are keyed'),
+    ('sim/*', r'\bstd::(shuffle|\w+_distribution|hash)\b', [], 'random choices are keyed'),
+    ('*', r'\brandom_device\b', [], 'it returns zeros on some processors; use node/random.h'),
     ('sim/*', r'\b(system_clock|steady_clock|clock_gettime|gettimeofday)\b', ['sim/cli/*', 'sim/preload/*'],
      'a run depends on its seed only'),
 ]

@@ -162,6 +162,8 @@ class Layers(unittest.TestCase):
         self.refuses('engine/a.h', 'using F = std::function<void()>;\n')
         self.refuses('engine/a.cc', "int n = 1'000; float f; int m = 1'000;\n")
         self.refuses('sim/a.cc', 'std::shuffle(a, b, g);\n')
+        for module in ('sim', 'node', 'tools'):
+            self.refuses(f'{module}/a.cc', 'int id = std::random_device()();\n')
         self.accepts('engine/a.h', '// a double vote, throw nothing\nconst char* s = "float";\n')
         self.accepts('engine/a.h', '/* double\n double */ int x;\n')
         self.accepts('sim/cli/a.cc', 'double percent = 0;\n')

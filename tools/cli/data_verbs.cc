@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
-#include <random>
 
 #include "absl/strings/str_cat.h"
+#include "node/random.h"
 #include "tools/cli/asking.h"
 #include "tools/cli/bench.h"
 #include "tools/cli/show.h"
@@ -79,7 +79,7 @@ BenchDataOptions TakeBenchData(Args& args) {
   data.value_bytes = take("--size", data.value_bytes);
   data.keys = take("--keys", data.keys);
   data.random_percent = take("--random-percent", data.random_percent);
-  data.seed = take("--seed", std::random_device()());
+  data.seed = take("--seed", DrawRandom<std::uint32_t>());
   if (data.random_percent > 100) throw Usage("--random-percent: must be at most 100");
   const auto distribution = ParseKeyDistribution(args.Value("--distribution", "uniform"));
   if (!distribution) throw Usage("--distribution: expected uniform or zipfian");

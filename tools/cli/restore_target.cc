@@ -2,9 +2,10 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <random>
+#include <limits>
 
 #include "absl/strings/str_cat.h"
+#include "node/random.h"
 #include "tools/cli/show.h"
 
 namespace quorate::cli {
@@ -16,8 +17,8 @@ constexpr std::uint64_t kMaxSkippedIds = 1000;
 constexpr const char* kRunAgain = "; run it again if `quorate health` reports restore_incomplete";
 
 std::string NewRestoreId() {
-  std::random_device device;
-  return std::to_string(std::uniform_int_distribution<std::int64_t>(1)(device));
+  constexpr std::uint64_t kMaxId = std::numeric_limits<std::int64_t>::max();
+  return std::to_string(DrawRandom<std::uint64_t>() % kMaxId + 1);
 }
 
 }  // namespace
