@@ -235,7 +235,7 @@ class LenientKv final : public Kv {
     std::unique_ptr<rocksdb::DB> db;
     bool is_verified = false;
     std::vector<std::unique_ptr<TableFileReader>> damaged;  // the newest first
-    rocksdb::ReadOptions without_damaged;
+    FileFilter without_damaged;
   };
   explicit LenientKv(std::shared_ptr<Database> database) : database_(std::move(database)) {}
 
@@ -281,9 +281,8 @@ class LenientKv final : public Kv {
       names.insert(file.name);
       database.damaged.push_back(std::move(reader));
     }
-    SkipFiles(
-        *database.db, [&names](const TableFile& file) { return names.contains(file.name); },
-        database.without_damaged);
+    database.without_damaged = FileFilter(
+        *database.db, [&names](const TableFile& file) { return names.contains(file.name); });
     database.is_verified = true;
     return absl::OkStatus();
   }
@@ -291,7 +290,8 @@ class LenientKv final : public Kv {
   // Every key that may have a row, each with some version of it.
   absl::StatusOr<KvPage> ScanCandidates(const std::string& from, std::optional<std::string_view> to,
                                         KvLimit limit) const {
-    rocksdb::ReadOptions options = database_->without_damaged;
+    rocksdb::ReadOptions options;
+    database_->without_damaged.ApplyTo(options);
     const rocksdb::Slice end(to.value_or(""));
     if (to) options.iterate_upper_bound = &end;
     absl::StatusOr<KvPage> page = GuardedScan(*database_->db, options, from, limit);

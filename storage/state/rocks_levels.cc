@@ -61,13 +61,12 @@ std::vector<std::size_t> DepthsInLevel0(rocksdb::DB& db,
                                         const std::vector<KvDeleteRange>& ranges) {
   std::vector<std::size_t> depths(ranges.size());
   for (std::size_t depth = 1; depth <= files.size(); ++depth) {
-    rocksdb::ReadOptions options;
+    const FileFilter filter(db, [&](const rocksdb::LiveFileMetaData& file) {
+      return file.name != files[depth - 1].name;
+    });
+    rocksdb::ReadOptions options = OneTimeReadOptions();
     options.ignore_range_deletions = true;
-    options.fill_cache = false;
-    SkipFiles(
-        db,
-        [&](const rocksdb::LiveFileMetaData& file) { return file.name != files[depth - 1].name; },
-        options);
+    filter.ApplyTo(options);
     const std::unique_ptr<rocksdb::Iterator> row(db.NewIterator(options));
     for (std::size_t i = 0; i < ranges.size(); ++i) {
       row->Seek(ranges[i].from);

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <atomic>
 
+#include "storage/state/rocks_reads.h"
+
 namespace quorate {
 namespace {
 
@@ -30,10 +32,10 @@ class ParallelReads::Batch {
       const std::size_t first = next_.fetch_add(kSliceKeys);
       if (first >= keys_.size()) return;
       const std::size_t count = std::min(kSliceKeys, keys_.size() - first);
-      rocksdb::ReadOptions options;
       // The row cache keeps the result, and caching blocks too makes a lookup a third slower. It pays only for a client that
       // reads neighbouring keys one by one.
-      options.fill_cache = keys_.size() < kSliceKeys;
+      rocksdb::ReadOptions options =
+          keys_.size() < kSliceKeys ? rocksdb::ReadOptions() : OneTimeReadOptions();
       options.value_size_soft_limit = max_bytes_ - bytes;
       db_.MultiGet(options, db_.DefaultColumnFamily(), count, &keys_[first], &values_[first],
                    &statuses_[first], /*sorted_input=*/true);

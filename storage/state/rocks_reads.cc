@@ -92,10 +92,16 @@ absl::StatusOr<KvPage> GuardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& 
   return FindReadError(db, options, from);
 }
 
+rocksdb::ReadOptions OneTimeReadOptions() {
+  // From 8.2, `fill_cache` also governs indexes and filters: without it, each lookup would read those of a whole file.
+  rocksdb::ReadOptions options;
+  options.fill_cache = kRocksVersion >= 80200;
+  return options;
+}
+
 // A filter sees only a file's properties, so files are recognized by the address of those.
-void SkipFiles(rocksdb::DB& db,
-               absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped,
-               rocksdb::ReadOptions& options) {
+FileFilter::FileFilter(rocksdb::DB& db,
+                       absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped) {
   rocksdb::TablePropertiesCollection properties;
   if (!db.GetPropertiesOfAllTables(&properties).ok()) return;
   std::vector<rocksdb::LiveFileMetaData> files;
@@ -109,10 +115,16 @@ void SkipFiles(rocksdb::DB& db,
     skipped.insert(found->second.get());
   }
   // `owned` keeps the addresses from being reused.
-  options.table_filter = [owned = std::move(owned),
-                          skipped = std::move(skipped)](const rocksdb::TableProperties& table) {
-    return !skipped.contains(&table);
-  };
+  is_scanned_ = [owned = std::move(owned), skipped = std::move(skipped)](
+                    const rocksdb::TableProperties& table) { return !skipped.contains(&table); };
+}
+
+void FileFilter::ApplyTo(rocksdb::ReadOptions& options) const {
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 1109
+  options.table_filter = &is_scanned_;
+#else
+  options.table_filter = is_scanned_;
+#endif
 }
 
 std::shared_ptr<rocksdb::Statistics> NewReadErrorDetector() {
@@ -146,12 +158,10 @@ absl::StatusOr<KvPage> RocksReader::Scan(std::string_view from, std::optional<st
   if (page.ok() || !to.has_value()) return page;
   // In files without first keys in their index (rocks_blocks.h), a seek reads a block of the next file of each level, however
   // far beyond the upper bound that file begins. A bad first block would make the keys before its file unreadable too.
-  SkipFiles(
-      db_,
-      [&end](const rocksdb::LiveFileMetaData& file) {
-        return file.smallestkey >= end.ToStringView();
-      },
-      options);
+  const FileFilter filter(db_, [&end](const rocksdb::LiveFileMetaData& file) {
+    return file.smallestkey >= end.ToStringView();
+  });
+  filter.ApplyTo(options);
   page = GuardedScan(db_, options, from, limit);
   if (!page.ok()) page = suspicions_.Judge(page.status());
   return page;

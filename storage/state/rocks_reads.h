@@ -3,6 +3,7 @@
 // Model: a scan returns every row of its range or fails. It does not fail for a file that begins after its range.
 // Errors: as `ReadStatusOf`. Each DataLoss is judged (rocks_suspicions.h), also one that the scan could avoid. Threads: any.
 #pragma once
+#include <functional>
 #include <memory>
 
 #include "storage/kv.h"
@@ -15,6 +16,7 @@ struct LiveFileMetaData;
 struct ReadOptions;
 class Snapshot;
 class Statistics;
+struct TableProperties;
 }  // namespace rocksdb
 
 namespace quorate {
@@ -28,10 +30,23 @@ absl::Status AppendRows(rocksdb::Iterator& rows, std::string_view from, KvLimit 
 // A scan that also reports the errors which the iterator has lost.
 absl::StatusOr<KvPage> GuardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& options,
                                    std::string_view from, KvLimit limit);
-// Makes scans with `options` ignore the rows of some files. Their range deletes still count.
-void SkipFiles(rocksdb::DB& db,
-               absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped,
-               rocksdb::ReadOptions& options);
+
+// For data blocks that are unlikely to be read again. They bypass the block cache if the linked release can still cache
+// indexes and filters then.
+rocksdb::ReadOptions OneTimeReadOptions();
+
+// Makes scans ignore the rows of some files. Their range deletes still count.
+class FileFilter {
+ public:
+  FileFilter() = default;  // skips none
+  FileFilter(rocksdb::DB& db, absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped);
+
+  // The filter must outlive the scans with `options`.
+  void ApplyTo(rocksdb::ReadOptions& options) const;
+
+ private:
+  std::function<bool(const rocksdb::TableProperties&)> is_scanned_;
+};
 
 class RocksReader final : public KvReader {
  public:

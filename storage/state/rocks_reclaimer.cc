@@ -16,6 +16,7 @@
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_levels.h"
+#include "storage/state/rocks_reads.h"
 
 namespace quorate {
 namespace {
@@ -81,16 +82,10 @@ std::uint64_t CompactionInputBytes(const SstFiles& files, int base_level, const 
   return bytes;
 }
 
-rocksdb::ReadOptions Uncached() {
-  rocksdb::ReadOptions options;
-  options.fill_cache = false;
-  return options;
-}
-
 // The first live key in the range; `to` if there is none, and nullopt after an error.
 std::optional<std::string> FirstLiveKey(rocksdb::DB& db, const std::string& from,
                                         const std::string& to) {
-  rocksdb::ReadOptions options = Uncached();
+  rocksdb::ReadOptions options = OneTimeReadOptions();
   const rocksdb::Slice end(to);
   options.iterate_upper_bound = &end;
   const std::unique_ptr<rocksdb::Iterator> row(db.NewIterator(options));
@@ -124,7 +119,7 @@ Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
   for (std::size_t i = 0; i < samples; ++i) {
     const RowChange& change = changes[i * changes.size() / samples];
     rocksdb::PinnableSlice old;
-    if (db.Get(Uncached(), db.DefaultColumnFamily(), change.key, &old).ok())
+    if (db.Get(OneTimeReadOptions(), db.DefaultColumnFamily(), change.key, &old).ok())
       sum += static_cast<std::int64_t>(old.size()) - static_cast<std::int64_t>(change.value_bytes);
   }
   const std::int64_t mean = sum / static_cast<std::int64_t>(samples) + weight;

@@ -2,7 +2,7 @@
 contract_dep = declare_dependency(link_with: static_library('faulty_env', 'faulty_env.cc', dependencies: rocks_dep, override_options: test_options), dependencies: rocks_dep)
 
 # One suite for each port, run on the real leaf and on its twin in memory.
-contract_tests = ['kv_contract_test', 'log_contract_test', 'log_damage_test', 'map_contract_test', 'power_cut_test', 'rocks_change_files_test', 'rocks_compaction_test', 'rocks_damage_test', 'rocks_errors_test', 'rocks_lenient_test', 'rocks_store_test', 'threaded_log_test', 'trash_test']
+contract_tests = ['kv_contract_test', 'log_contract_test', 'log_damage_test', 'map_contract_test', 'power_cut_test', 'rocks_cache_test', 'rocks_change_files_test', 'rocks_compaction_test', 'rocks_damage_test', 'rocks_errors_test', 'rocks_lenient_test', 'rocks_store_test', 'threaded_log_test', 'trash_test']
 
 sources = []
 foreach name : contract_tests
