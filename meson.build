@@ -63,6 +63,19 @@ if get_option('debug') and get_option('optimization') != '0'
   add_project_arguments('-g1', language: 'cpp')
 endif
 
+# A compiler under its own prefix links a libstdc++ that the loader does not find. The programs look for the copy that is installed
+# with them, and then in the compiler's directory. Linking it statically would make RocksDB and protobuf load a second one.
+compiler_libraries = {}
+foreach name : ['libstdc++.so.6', 'libc.so.6']
+  found = run_command(cpp.cmd_array(), get_option('cpp_link_args'), '-print-file-name=' + name, check: true)
+  compiler_libraries += {name: run_command('realpath', '-e', found.stdout().strip(), check: true).stdout().strip()}
+endforeach
+libstdcxx = compiler_libraries['libstdc++.so.6']
+if fs.parent(libstdcxx) != fs.parent(compiler_libraries['libc.so.6'])
+  add_project_link_arguments('-Wl,--enable-new-dtags', '-Wl,-rpath,$ORIGIN/../lib/quorate:' + fs.parent(libstdcxx), language: 'cpp')
+  install_data(libstdcxx, rename: 'libstdc++.so.6', install_dir: 'lib/quorate', install_mode: 'rw-r--r--')
+endif
+
 # Every include path starts at the root: "engine/raft/log.h".
 root_inc = include_directories('.')
 version_args = '-DQUORATE_VERSION="@0@"'.format(meson.project_version())

@@ -5,9 +5,12 @@
 set -eu
 [ "$(id -u)" -eq 0 ] || { echo 'skipped: installing the package needs root'; exit 77; }
 dev=$(realpath "$1")
-package=$("$dev" package)
 root=$(dirname "$dev")/..
-exec unshare -m -n env PACKAGE="$package" FILES="$root/tools/package" sh -eu -c '
+package=$("$dev" package "$root/build-package")
+# The programs must load the library of the compiler: Debian's own, or else the copy in the package.
+libstdcxx=$(realpath "$("${CXX:-g++}" -print-file-name=libstdc++.so.6)")
+dpkg-query -S "$libstdcxx" >/dev/null 2>&1 || libstdcxx=/usr/lib/quorate/libstdc++.so.6
+exec unshare -m -n env LIBSTDCXX="$libstdcxx" PACKAGE="$package" FILES="$root/tools/package" sh -eu -c '
   top=$(mktemp -d)
   mount -t tmpfs none "$top"
   mkdir "$top/upper" "$top/work" "$top/root"
@@ -35,6 +38,10 @@ say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
 [ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]
 grep -qx "License: Apache-2.0" /usr/share/doc/quorate/copyright
 grep -q PUC-Rio /usr/share/doc/quorate/licenses/liblua5.1-0
+for program in /usr/bin/quorate /usr/bin/quorate-node /usr/bin/quorate-sim; do
+  [ "$(patchelf --print-rpath $program)" = /usr/lib/quorate ]
+  [ "$(realpath "$(ldd $program | grep -o "/[^ ]*/libstdc++[^ ]*")")" = "$LIBSTDCXX" ]
+done
 systemd-analyze verify /lib/systemd/system/quorate.service || [ $? -eq 127 ]
 say simulated in an empty directory
 (
@@ -46,6 +53,7 @@ say simulated in an empty directory
 )
 as quorate-node init --config /etc/quorate/node.json
 start; quorate put a 1 --at 127.0.0.1:17921
+[ "$(grep -o "/.*libstdc++.*" /proc/$node/maps | sort -u)" = "$LIBSTDCXX" ]
 kill $node; wait $node; node=
 say in three containers
 ip link add q0 type bridge; ip link set q0 up; ip addr add 10.9.0.254/24 dev q0

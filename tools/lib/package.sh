@@ -1,6 +1,6 @@
 # tools/lib/package.sh — the Debian package. Read by tools/dev after setup.sh; uses pgo.sh.
 
-# make_package — builds it into out/ and says where.
+# make_package DIRECTORY — builds it there and prints its path.
 make_package() {
   configure_optimized
   build_quietly build-package node/quorate-node tools/cli/quorate sim/quorate-sim
@@ -11,7 +11,7 @@ make_package() {
   stage=$root/build-package/package
   from=$root/tools/package
   rm -rf "$stage"
-  mkdir -p "$stage/DEBIAN" "$root/out"
+  mkdir -p "$stage/DEBIAN" "$1"
   meson install -C "$root/build-package" --no-rebuild --quiet --strip --destdir "$stage" >&2
   install -s "$packaged_simulator" "$stage/usr/bin/quorate-sim"
   install -s "$packaged_node" "$stage/usr/bin/quorate-node"
@@ -24,10 +24,9 @@ make_package() {
     install -D -m 644 "/usr/share/doc/$linked/copyright" "$stage/usr/share/doc/quorate/licenses/${linked%-dev}"
     built_using="${built_using:+$built_using, }$(dpkg-query -W -f '${source:Package} (= ${source:Version})' "$linked")"
   done
-  # No dependency can supply a libstdc++ that is newer than Debian's. It is not linked statically, because RocksDB and protobuf
-  # would then load a second one.
-  runtime=$(realpath "$("${CXX:-g++}" -print-file-name=libstdc++.so.6)")
-  dpkg-query -S "$runtime" >/dev/null 2>&1 || install -s -D -m 644 "$runtime" "$stage$private_libraries/libstdc++.so.6"
+  # Meson has installed the compiler's libstdc++ there, unless it is Debian's. No path of this machine may stay in the programs.
+  patchelf --set-rpath /usr/lib/quorate "$stage"/usr/bin/*
+  [ ! -d "$stage/usr/lib/quorate" ] || strip "$stage"/usr/lib/quorate/*
   echo /etc/quorate/node.json >"$stage/DEBIAN/conffiles"
   version=$(meson introspect --projectinfo "$root/build-package" | python3 -c 'import json, sys; print(json.load(sys.stdin)["version"])')
   # The libraries that the programs were linked with, in the versions that they need.
@@ -55,7 +54,7 @@ Description: replicated key-value store with switchable consistency
  and can be switched between the two under load. Clients use the Redis protocol.
  This package contains the server, the command-line client and the simulator.
 TEXT
-  package=$root/out/quorate_${version}_$(dpkg --print-architecture).deb
+  package=$(realpath "$1")/quorate_${version}_$(dpkg --print-architecture).deb
   dpkg-deb --root-owner-group -b "$stage" "$package" >&2
   printf '%s\n' "$package"
 }

@@ -25,7 +25,7 @@ pgo_build() {
   echo "tools/dev: building $2 twice, to record a profile and to use it" >&2
   # The profiles are flat, so the default threshold of 990 would optimise much of a run for size.
   configure "$1" --prefix=/usr -Doptimization=2 -Ddebug=false -Db_lto=true "-Dcpp_args=$3" \
-    "-Dcpp_link_args=--param=hot-bb-count-ws-permille=999 -Wl,-rpath,${private_libraries:?}"
+    -Dcpp_link_args=--param=hot-bb-count-ws-permille=999
   meson configure -Db_pgo=generate "-Db_lto_threads=$(nproc)" "$root/$1" >/dev/null
   build_quietly "$1" "$2"
   find "$root/$1" -name '*.gcda' -delete
