@@ -300,6 +300,14 @@ class Yaml(Recipe):
         self.assertEqual(merged['verdicts'], whole['verdicts'])
 
 
+class Bundle(Recipe):
+    def test_the_copy_needs_only_glibc_from_the_machine(self):
+        self.assertEqual(call(CI / 'bundle.sh', REAL_SIM, self.work / 'program').returncode, 0)
+        loaded = call('ldd', self.work / 'program' / 'quorate-sim', LD_LIBRARY_PATH=self.work / 'program').stdout
+        others = {line.split()[0] for line in loaded.splitlines() if '=>' in line and str(self.work) not in line}
+        self.assertEqual(others - {'libm.so.6', 'libdl.so.2'}, {'libc.so.6'})
+
+
 class Scripts(unittest.TestCase):
     def test_every_script_is_a_shell_script_that_can_be_started(self):
         scripts = sorted(CI.glob('*.sh'))

@@ -21,12 +21,12 @@ jobs:
       options: --privileged --init
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: tools/ci/install_toolchain.sh
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: ~/.cache # ccache and the results of clang-tidy
           key: gate-${{ github.sha }}
@@ -44,17 +44,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, nodes, disk-faults,
+        part: [gate, nodes, disk-faults, bare-debian,
                simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, rabbitmq, slurm,
                upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, mutants,
                simulations-soak, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak, sanitizers-soak,
                nodes-tsan-soak, models-soak, non-unity, mutants-soak]
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
       - run: tools/ci/install_toolchain.sh

@@ -1,8 +1,9 @@
 # A template for a sharded simulation suite on GitHub Actions. It does nothing until you copy it to
 # .github/workflows/simulate.yml.
 #
-# The simulator is built once and shared by all shards. A push or pull request derives its seeds from the commit. The scheduled
-# run draws random seeds and adds scenarios/nightly. The job "build" and the summary show the seeds and scenarios.
+# The simulator is built once and shared by all shards, with its libraries, so all jobs need the same Debian release.
+# A push or pull request derives its seeds from the commit. The scheduled run draws random seeds and adds
+# scenarios/nightly. The job "build" and the summary show the seeds and scenarios.
 # The job "merge" gives the verdict: a shard that finds a failure still succeeds.
 name: simulate
 on:
@@ -15,8 +16,7 @@ on:
 
 env:
   SHARDS: "4" # must match the matrix below
-  QUORATE_SIM: build/sim/quorate-sim
-  LD_LIBRARY_PATH: build/sim # the program needs the libstdc++ of GCC 16, which is copied there
+  QUORATE_SIM: program/quorate-sim
 
 jobs:
   build:
@@ -28,11 +28,11 @@ jobs:
       scenarios: ${{ steps.plan.outputs.scenarios }}
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
-      - run: tools/ci/install_toolchain.sh
+      - run: tools/ci/install_gcc.sh ~/gcc-16
       - name: Plan
         id: plan
         env:
@@ -53,14 +53,12 @@ jobs:
           echo "$seeds seeds from $first_seed: $scenarios" | tee -a "$GITHUB_STEP_SUMMARY"
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          tools/dev build sim/quorate-sim
-          cp "$(g++ -print-file-name=libstdc++.so.6)" build/sim/
-      - uses: actions/upload-artifact@v4
+          CXX=~/gcc-16/bin/g++ tools/dev build sim/quorate-sim
+          tools/ci/bundle.sh build/sim/quorate-sim program
+      - uses: actions/upload-artifact@v7
         with:
           name: program
-          path: |
-            build/sim/quorate-sim
-            build/sim/libstdc++.so.6
+          path: program
 
   shard:
     needs: build
@@ -71,14 +69,15 @@ jobs:
       matrix:
         shard: [0, 1, 2, 3]
     steps:
-      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates libabsl20220623
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: program
-          path: build/sim
+          path: program
       - name: Run
         env:
+          LD_LIBRARY_PATH: program
           SHARD: ${{ matrix.shard }}
           SEEDS: ${{ needs.build.outputs.seeds }}
           FIRST_SEED: ${{ needs.build.outputs.first_seed }}
@@ -87,7 +86,7 @@ jobs:
           chmod +x "$QUORATE_SIM"
           # shellcheck disable=SC2086  # a list of words
           tools/ci/shard.sh "$SHARD" "$SHARDS" "$SEEDS" "$FIRST_SEED" results $SCENARIOS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -99,18 +98,20 @@ jobs:
     runs-on: ubuntu-latest
     container: debian:12
     steps:
-      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates libabsl20220623
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: program
-          path: build/sim
-      - uses: actions/download-artifact@v4
+          path: program
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: results
           merge-multiple: true
       - name: Merge
+        env:
+          LD_LIBRARY_PATH: program
         run: |
           chmod +x "$QUORATE_SIM"
           tools/ci/merge.sh results
@@ -120,12 +121,12 @@ jobs:
           if [ -f results/report.txt ]; then
             { echo '```'; cat results/report.txt; echo '```'; } >>"$GITHUB_STEP_SUMMARY"
           fi
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: suite
           path: results
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: pages
