@@ -29,6 +29,7 @@ expect 64 'unknown command "nonsense"' nonsense
 expect 64 'unknown part "nonsense"' test --full gate nonsense
 expect 64 'unknown part "nonsense"' test --soak nonsense
 expect 64 'usage: tools/dev try' try
+expect 64 'usage: tools/dev setup' setup --nonsense
 expect 64 'upgrade: expected no argument' upgrade --released nowhere
 expect 64 'case: needs a file' case
 expect 64 'nowhere.cc: no such file' case nowhere.cc
@@ -39,6 +40,7 @@ stub old-g++ 'echo 15.2.0'
 (export CXX=no-g++ && expect 69 'needs GCC 16 or later, but no-g++ is not installed' build && exit "$failures") || fail 'no GCC'
 stub node 'echo v24.1.0'
 expect 69 'needs Node.js 26 or later, but node is version 24' setup
+PATH=$work:$PATH "$root/tools/dev" setup --build-only || fail 'setup --build-only needs Node.js'
 rm "$work/node"
 
 # Nothing is installed and this is not root: one line to run, exit 69, for every verb that needs packages.

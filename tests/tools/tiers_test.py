@@ -97,13 +97,15 @@ class TiersTest(unittest.TestCase):
         self.assertEqual(planned('part', '--full non-unity mutants gate'), ['non-unity', 'mutants', 'core', 'ci'])
         self.assertEqual(planned('part', '--soak mutants etcd-soak slurm'), ['mutants-soak', 'etcd-soak', 'slurm'])
 
-    def test_warnings_of_a_newer_compiler_are_errors_only_on_request(self):
-        compiler = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / 'g++'
-        for version, setting, expected in (('16.2.0', '', 'true'), ('17.1.0', '', 'false'), ('17.1.0', 'true', 'true')):
-            compiler.write_text(f'#!/bin/sh\necho "g++ (Debian {version}-1) {version}"\n')
-            compiler.chmod(0o755)
-            script = f'uname() {{ echo x86_64; }}; CXX={compiler} DEV_WERROR={setting}; werror_option'
-            self.assertEqual(shell(script).strip(), f'-Dwerror={expected}', (version, setting))
+    def test_warnings_are_errors_only_on_request(self):
+        checkout = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (checkout / 'meson.build').touch()
+        (checkout / 'meson').write_text('#!/bin/sh\necho "$@"\n')
+        (checkout / 'meson').chmod(0o755)
+        for setting, expected in (('', 'false'), ('true', 'true')):
+            log = shell(f'root={checkout} PATH={checkout}:$PATH DEV_WERROR={setting}; configure build; cat "$root/build/setup.log"')
+            self.assertIn(f'-Dwerror={expected}', log.split())
+        self.assertIn('export DEV_WERROR=true', (ROOT / '.ci/run').read_text())
 
 
 if __name__ == '__main__':

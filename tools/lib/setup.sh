@@ -3,6 +3,8 @@
 # Objects are shared between checkouts and copies of the tree.
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 [ -n "${HOME-}${CCACHE_DIR-}" ] || export CCACHE_DIR="$root/build/ccache"
+# Tests write only to the build directories.
+export PYTHONDONTWRITEBYTECODE=1
 
 # Each entry is DEBIAN_PACKAGE:KIND:NAME. KIND and NAME say how to detect it on any distribution (is_installed).
 packages_build="libc6-dev:header:stdio.h pkg-config:command:pkg-config meson:command:meson ninja-build:command:ninja
@@ -40,7 +42,9 @@ packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter 
   libredis-perl:perl:Redis libredis-fast-perl:perl:Redis::Fast'
 packages_applications='golang-go:command:go golang-etcd-server-dev:gopackage:go.etcd.io/etcd/clientv3 python3-pytest:python:pytest
   php-cli:command:php php-redis:php:redis ruby-redis:ruby:redis'
-packages_package='dpkg-dev:command:dpkg-shlibdeps make:command:make' # GCC needs make for link-time optimisation in parallel
+# GCC needs make for link-time optimisation in parallel.
+packages_package='dpkg-dev:command:dpkg-shlibdeps make:command:make patchelf:command:patchelf'
+packages_bare='debootstrap:command:debootstrap iproute2:command:ip python3-yaml:python:yaml git:command:git'
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
 # is_installed KIND NAME
@@ -154,19 +158,36 @@ need_promtool() {
   }
 }
 
-# unpack_from_suite SUITE PACKAGE DIRECTORY — unpacks a package of another Debian suite, with package lists of its own. The
+# Prints the address of this machine's Debian mirror. Only the package lists identify it, and container images have none.
+debian_mirror() {
+  # shellcheck disable=SC2016  # a variable of apt
+  set -- indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian'
+  apt-get "$@" | grep -q . || apt-get update -qq >&2 || true
+  apt-get "$@" | grep -m 1 .
+}
+
+# unpack_from_suite SUITE 'PACKAGE...' DIRECTORY — unpacks packages of another Debian suite, with package lists of its own. The
 # machine's sources stay as they are.
+# shellcheck disable=SC2086  # a list of words
 unpack_from_suite() (
-  suite=$1 package=$2 into=$3
-  echo "tools/dev: unpacking $package from $suite"
+  suite=$1 packages=$2 into=$3
+  echo "tools/dev: unpacking from $suite:" $packages
   mkdir -p "$into/lists/partial"
   set -- -qq -o "Dir::Etc::SourceList=$into/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$into/lists" \
-    -o "Dir::Cache=$into" -o "APT::Sandbox::User=$(id -un)"
-  # shellcheck disable=SC2016  # a variable of apt
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | head -n 1)
-  cd "$into" && echo "deb $mirror $suite main" >sources.list && apt-get "$@" update &&
-    apt-get "$@" download "$package/$suite" && dpkg-deb -x "$package"_*.deb . && rm "$package"_*.deb
+    -o "Dir::Cache=$into" -o "APT::Sandbox::User=$(id -un)" -o Dir::State::status=/dev/null -o Acquire::Retries=3
+  mirror=$(debian_mirror) && cd "$into" && echo "deb $mirror $suite main" >sources.list && apt-get "$@" update &&
+    apt-get "$@" download $packages || exit
+  printf '%s\n' ./*.deb | xargs -I FILE -P "$(nproc)" dpkg-deb -x FILE . && rm ./*.deb
 ) >&2
+
+# need_debian13_headers — unpacks the libraries that the build needs, in Debian 13's versions, into $debian13_root.
+need_debian13_headers() {
+  debian13_root=$root/build-tools/debian-13
+  libraries=$(printf '%s\n' "$packages_build" | grep -o '[^ :]*-dev\b' && echo linux-libc-dev)
+  [ "$libraries" != "$(cat "$debian13_root/packages" 2>/dev/null)" ] || return 0
+  rm -rf "$debian13_root"
+  unpack_from_suite trixie "$libraries" "$debian13_root" && echo "$libraries" >"$debian13_root/packages"
+}
 
 # need_django — puts Django 4 or later, the first with a Redis cache of its own, on PYTHONPATH. Debian 12 has it only in its
 # backports.
@@ -221,19 +242,10 @@ need_kubernetes() {
   exit 69
 }
 
-# Warnings are errors with GCC 16 and Clang 22 on x86-64, for which the tree has none. Other compilers may find new ones,
-# which must not stop a newcomer's build. DEV_WERROR=true or false overrides this.
-werror_option() {
-  if [ "$(uname -m)" = x86_64 ] && "${CXX:-g++}" --version | grep -qE '(\) 16|clang version 22)\.'; then
-    echo "-Dwerror=${DEV_WERROR:-true}"
-  else
-    echo "-Dwerror=${DEV_WERROR:-false}"
-  fi
-}
-
 # configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options or compiler changed. CXX
 # names the compiler (default g++). Without options it uses -O1 and no debug information, which compiles in less than half the time
 # of -O2 -g1. Tests are off until configure_tests, which changes no compiler flag.
+# Warnings are errors only with DEV_WERROR=true, as in the gate: another compiler or library may cause new ones.
 # The lock is for concurrent calls in one checkout, since the directory may be deleted.
 configure() {
   flock 9 || true # a few file systems have no locks
@@ -247,15 +259,18 @@ configure() {
   rm -rf "$folder"
   mkdir -p "$folder"
   [ $# -ne 0 ] || set -- -Doptimization=1 -Ddebug=false
-  werror=$(werror_option)
+  werror=-Dwerror=${DEV_WERROR:-false}
+  archiver=${AR-}
   case $* in
-    *b_lto=true*) linker=bfd werror=-Dwerror=false ;; # lld cannot read GCC's intermediate code; profiles cause warnings
+    # Neither lld nor the system's ar alone can read GCC's intermediate code. Profiles cause warnings.
+    *b_lto=true*) linker=bfd archiver="ar --plugin $("$compiler" -print-prog-name=liblto_plugin.so)" werror=-Dwerror=false ;;
     *-Doptimization=[01]*) linker=lld ;;
     # At -O2 GCC can emit an empty function part. lld 14 then drops the unwind entry of the next function, and an
     # exception that passes through it ends the program.
     *) linker=bfd ;;
   esac
-  if ! CXX="ccache $compiler" CXX_LD=$linker meson setup -Dtests=disabled "$werror" "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
+  if ! env CXX="ccache $compiler" CXX_LD="$linker" ${archiver:+"AR=$archiver"} \
+    meson setup -Dtests=disabled "$werror" "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
     cat "$folder/setup.log" >&2
     rm -f "$folder/build.ninja"
     return 1
@@ -272,18 +287,15 @@ configure_tests() {
 # reconfigure_tests DIRECTORY — also detects programs that were installed since, such as redis-server, and adds their tests.
 reconfigure_tests() {
   flock 9 || true
-  meson setup --reconfigure -Dtests=enabled ${DEV_WERROR:+"$(werror_option)"} "$root/$1" "$root" \
+  meson setup --reconfigure -Dtests=enabled ${DEV_WERROR:+"-Dwerror=$DEV_WERROR"} "$root/$1" "$root" \
     >"$root/$1/setup.log" 2>&1 && return
   cat "$root/$1/setup.log" >&2
   return 1
 } 9<"$root/meson.build"
 
-# The package keeps the compiler's libstdc++ here if it is not Debian's (package.sh).
-private_libraries=/usr/lib/quorate
-
-# The -O2 build, for the package and for benchmarks of real clusters.
+# The -O2 build, for the package and for benchmarks of real clusters. With DEV_OPTIMIZATION=1 it has the objects of build/.
 configure_optimized() {
-  configure build-package --prefix=/usr "-Dcpp_link_args=-Wl,-rpath,$private_libraries"
+  configure build-package --prefix=/usr ${DEV_OPTIMIZATION:+"-Doptimization=$DEV_OPTIMIZATION" -Ddebug=false}
 }
 
 # announce WHAT NAME... — says how long WHAT usually takes: the sum of these rows of durations.txt.
