@@ -10,6 +10,7 @@ import tempfile
 
 FLAGS = ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
          '--disable-component-update', '--disable-sync', '--no-proxy-server', '--remote-debugging-pipe']
+SCREENSHOTS = pathlib.Path(__file__).resolve().parents[2] / 'build' / 'screenshots'
 
 
 class Browser:
@@ -81,5 +82,6 @@ class Browser:
     def resize(self, width, height):
         self.call('Emulation.setDeviceMetricsOverride', width=width, height=height, deviceScaleFactor=1, mobile=False)
 
-    def save_screenshot(self, path):
-        pathlib.Path(path).write_bytes(base64.b64decode(self.call('Page.captureScreenshot')['data']))
+    def save_screenshot(self, name):
+        SCREENSHOTS.mkdir(parents=True, exist_ok=True)
+        (SCREENSHOTS / name).write_bytes(base64.b64decode(self.call('Page.captureScreenshot')['data']))

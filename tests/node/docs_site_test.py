@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The site of `tools/dev docs`: its links and anchors resolve, its blocks are rendered, and its search works in Chromium.
 
-Leaves its screenshots, docs-site-*.png, in the working directory.
+Leaves its screenshots, docs-site-*.png, in build/screenshots/.
 """
 import functools
 import http.server

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The simulator's pages in Chromium: a failure, a run of 100,000 events, and a history with markup in its keys and values.
 
-Leaves its screenshots, report-page-*.png, in the working directory.
+Leaves its screenshots, report-page-*.png, in build/screenshots/.
 
 usage: report_page_test.py QUORATE_SIM
 """

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The status page in Chromium: 1,000 namespaces, a member that is down, a blocked switch, an alarm and markup in users' text.
 
-Leaves its screenshots, status-page*.png, in the working directory.
+Leaves its screenshots, status-page*.png, in build/screenshots/.
 
 usage: status_page_test.py QUORATE_NODE
 """

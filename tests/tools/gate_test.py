@@ -140,8 +140,9 @@ class GateTest(unittest.TestCase):
         for directory in ('.ci', 'tools/lib'):
             shutil.copytree(ROOT / directory, self.root / directory)
         dev = self.root / 'tools/dev'
-        for check, code, line in (('true', 0, '2 passed, 0 failed, 0 skipped'),
-                                  ('[ "$words" != test ]', 1, '1 passed, 1 failed, 0 skipped')):
+        for check, code, line in (('touch build-gate/result', 0, '3 passed, 0 failed, 0 skipped'),
+                                  ('[ "$words" != test ]', 1, '2 passed, 1 failed, 0 skipped'),
+                                  ('touch tools/screenshot.png', 1, '2 passed, 1 failed, 0 skipped')):
             dev.write_text(f'#!/bin/sh\nroot=$PWD words=$*; . tools/lib/gate.sh; all() {{ step "$words" {check}; }}; run_steps all\n')
             dev.chmod(0o755)
             done = subprocess.run([self.root / '.ci/run'], text=True, capture_output=True, check=False)

@@ -69,6 +69,17 @@ run_suites() {
   return "$code"
 }
 
+# Lists the checkout without its build directories and hidden files.
+checkout_files() (
+  cd "$root" && find . \( -path './build*' -o -name '.?*' \) -prune -o -print
+)
+
+# check_no_new_files LIST — fails, and names them, if the checkout has files that this output of checkout_files lacks.
+check_no_new_files() {
+  printf '%s\n' "$1" >"$step_dir/files"
+  ! checkout_files | grep -vxFf "$step_dir/files"
+}
+
 # totals FIRST_ROW — prints `PASSED FAILED SKIPPED`, summed over the table from that row on.
 totals() {
   awk -v first="$1" 'NR >= first { passed += $(NF - 7); failed += $(NF - 5); skips += $(NF - 3) }
