@@ -5,12 +5,13 @@
 # The parts of each tier, in order. To add one, add a line here, to durations.txt and to the matrix in
 # tools/ci/github-actions-full.yml, and write a function part_NAME (with _ for -). A part builds what it needs, so it can run alone.
 gate_parts='core         everything that "tools/dev test" runs
-ci           format, lint, types, the tests of the simulator and the tools, more real nodes and seeds, models, a mutant, ASan'
+ci           format, lint, types, headers of Debian 13, the tests of the simulator and the tools, more real nodes and seeds, models, a mutant, ASan'
 
 full_parts='nodes        the long tests of real nodes, of which the gate runs one case each
 disk-faults  every error and wrong read of each kind of file on real nodes, of which the gate runs a sample
 simulations  the long tests of the simulator, and the outages of record
 package      the -O2 build; a Debian package of it installed, upgraded and removed (needs root)
+bare-debian  the first command of the README, both installations and the GitHub workflow on bare Debian 12 and 13 (needs root, micromamba)
 operations   the runbooks, alert rules, the status page in Chromium, the StatefulSet, restarts under load, resource limits
 libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, leader faults, client failover
 applications the examples for "quorate-sim test": each wrong one fails, one shrinks, each right one passes 20 seeds
@@ -75,6 +76,21 @@ check_scripts() {
 for path in sys.argv[1:]: ast.parse(open(path, encoding="utf-8").read(), path)' tools/lib/*.py tests/*/*.py
 }
 
+# check_syntax SYSROOT — compiles the node's own sources with the flags of build/ and the headers in SYSROOT, without generating
+# code. Without optimisation and garbage collection, that takes a sixth less time.
+check_syntax() (
+  cd build || exit
+  commands=$(ninja -t commands node/quorate-node | grep -v libquorate_proto.a.p | sed -n -e 's| -isystem/usr/| -isystem=/usr/|g' \
+    -e "s|^ccache \(.*\) -MD -MQ .* -c |\1 '--sysroot=$1' -fsyntax-only -O0 --param=ggc-min-heapsize=2097152 |p")
+  [ -n "$commands" ] && printf '%s\n' "$commands" | xargs -d '\n' -n 1 -P "$(nproc)" sh -c
+)
+
+check_debian13_headers() {
+  grep -qsx ID=debian /etc/os-release || return "$skipped"
+  need_debian13_headers
+  check_syntax "${debian13_root:?}"
+}
+
 # configure_sanitized DIRECTORY SANITIZERS — with Clang, so that both compilers see the tree. Left alone, Clang would take the
 # standard library of the distribution's GCC, which may be older than that of g++.
 configure_sanitized() {
@@ -127,7 +143,8 @@ commit_seed() {
 
 # simulate SCENARIO_DIRECTORY SEEDS [FIRST_SEED]
 simulate() {
-  build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)"
+  build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)" \
+    --out "$gate_dir/failures-$1"
 }
 
 # test_plain DIRECTORY MESON_ARGUMENT... — many tests wait, hence the extra process.
@@ -207,6 +224,7 @@ part_ci() {
   step 'format' check_format
   step 'scripts' check_scripts
   step 'build: programs' build_suites build --suite node --suite node-case
+  step 'the node against the headers of Debian 13' check_debian13_headers
   side_by_side real_node_tests background_compilers
   step 'tests: simulator, tools and fuzzing' test_plain build --suite sim --suite tools --suite fuzz --no-suite long
   step 'simulation: nightly, seeds of this commit' simulate nightly 200
@@ -245,6 +263,18 @@ part_package() {
   need_packages build test clients package install
   step 'build: g++ -O2' build_targets build-package node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'tests: package' test_package_without_profile
+}
+
+# follow_instructions SUITE
+follow_instructions() {
+  mirror=$(debian_mirror)
+  /usr/bin/python3 tests/tools/bare_debian_test.py "$1" "$mirror"
+}
+
+part_bare_debian() {
+  need_packages build bare
+  step 'bare Debian 13' follow_instructions trixie
+  step 'bare Debian 12' follow_instructions bookworm
 }
 
 part_operations() {
@@ -308,7 +338,8 @@ part_sanitizers() {
   step 'build: clang++ -O1, ASan, UBSan' build_targets build-asan
   step 'ASan, UBSan: tests' test_sanitized build-asan --suite unit --suite step --suite golden --suite fuzz --no-suite asan --no-suite slow
   step 'ASan, UBSan: 200 simulations' \
-    with_sanitizers build-asan/sim/quorate-sim run scenarios/smoke --seeds 200 --first-seed "$(commit_seed)" -j "$(nproc)"
+    with_sanitizers build-asan/sim/quorate-sim run scenarios/smoke --seeds 200 --first-seed "$(commit_seed)" -j "$(nproc)" \
+    --out "$gate_dir/failures-asan"
 }
 
 part_determinism() {
