@@ -86,7 +86,9 @@ class Newcomer(unittest.TestCase):
 
     @unittest.skipIf(SUITE == 'bookworm', 'the gate runs them with this RocksDB')
     def test_4_the_stores_pass_their_tests_with_this_rocksdb(self):
-        self.follow('tools/dev test --suite contract --timeout-multiplier 3')
+        self.follow(  # left alone, Meson 1.7 would build all tests
+            'tools/dev build tests/contract/contract_tests tests/contract/crash_test tests/contract/host_crash_test',
+            'tools/dev test --no-rebuild --suite contract --timeout-multiplier 3')
 
 
 class Workflow(unittest.TestCase):
