@@ -204,8 +204,8 @@ void ConnectionCheck::CheckLateWrites(const Connection& connection, const Finish
   for (const Finished& earlier : connection.finished) {
     if (earlier.writes && earlier.point.dot != OriginAt{} &&
         earlier.submitted.group == submitted.group && earlier.Overlaps(later))
-      cluster_.late->CheckToken(submitted, result,
-                                {earlier.point.era, VectorOf(earlier.point.dot)});
+      cluster_.late->CheckEarlierWrite(submitted, later.keys, result,
+                                       {earlier.point.era, earlier.point.dot});
   }
 }
 

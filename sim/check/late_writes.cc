@@ -419,6 +419,16 @@ void LateWriteCheck::CheckOwnWrites(const SubmittedRequest& submitted, const Key
   }
 }
 
+// A transaction may name more keys than it writes, such as those whose TTL it could not set.
+void LateWriteCheck::CheckEarlierWrite(const SubmittedRequest& submitted, const Keys& keys,
+                                       const service::Result& result,
+                                       std::pair<std::uint32_t, OriginAt> write) {
+  const auto& [era, dot] = write;
+  const FallbackCheck::Logged* const logged = fallback_.Find({submitted.group, era}, dot);
+  if (logged == nullptr || WritesAny(*logged, keys))
+    CheckToken(submitted, result, {era, VectorOf(dot)});
+}
+
 // A node knows the keys only of its fallback writes in the current era, and after a restart it must read them first.
 void LateWriteCheck::CheckWait(const SubmittedRequest& submitted, const Keys& keys) {
   const Group* const group = Find(submitted.group);

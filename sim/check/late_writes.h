@@ -51,6 +51,9 @@ class LateWriteCheck {
   using Keys = std::optional<std::set<std::string>>;
   void CheckOwnWrites(const SubmittedRequest& submitted, const Keys& keys,
                       const service::Result& result);
+  // `write`: the era and the entry of an earlier fallback write on the same connection.
+  void CheckEarlierWrite(const SubmittedRequest& submitted, const Keys& keys,
+                         const service::Result& result, std::pair<std::uint32_t, OriginAt> write);
   // It was refused after waiting for late writes.
   void CheckWait(const SubmittedRequest& submitted, const Keys& keys);
   // nullptr: it has no late writes, or was dropped.
