@@ -24,8 +24,7 @@ History OfGroups(const History& history, const auto& is_chosen) {
 BlackBoxResult CheckBlackBox(const History& history, const CommittedEffects& effects,
                              const BlackBoxOptions& options, Verdicts& verdicts) {
   const auto is_judged = [&](const Operation& op) {
-    return (!options.groups || std::ranges::count(*options.groups, op.group) > 0) &&
-           !verdicts.exemptions().Suspends(Check::kSearch);
+    return !options.groups || std::ranges::count(*options.groups, op.group) > 0;
   };
   if (!std::ranges::all_of(history.operations, is_judged))
     return CheckBlackBox(OfGroups(history, is_judged), effects, options, verdicts);

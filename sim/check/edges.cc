@@ -57,10 +57,9 @@ void EdgeChecks::OnStateDiscarded(NodeId node, GroupId group, bool was_hit) {
   });
 }
 
-void EdgeChecks::OnGaveUpRepair(NodeId node, bool has_lost_every_copy) {
-  verdicts_.Expect(Check::kStopsOnlyWithoutCopy, has_lost_every_copy, [&] {
-    return absl::StrCat(Name(node),
-                        " stops for damage, although no fault has destroyed a last copy");
+void EdgeChecks::OnGaveUpRepair(NodeId node, bool has_cause) {
+  verdicts_.Expect(Check::kStopsOnlyWithoutCopy, has_cause, [&] {
+    return absl::StrCat(Name(node), " stops for damage, although its peers can repair it");
   });
 }
 

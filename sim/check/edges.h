@@ -48,7 +48,7 @@ class EdgeChecks {
   void OnRecoveredTwice(NodeId node, const Recovered& first, const Recovered& second);
   // The node put an end to itself. `failed`: something did fail there.
   // It stops for damage that it was to repair.
-  void OnGaveUpRepair(NodeId node, bool has_lost_every_copy);
+  void OnGaveUpRepair(NodeId node, bool has_cause);
   void OnStateDiscarded(NodeId node, GroupId group, bool was_hit);
   void OnStopped(NodeId node, bool failed, StopReason reason);
 

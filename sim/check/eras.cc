@@ -256,15 +256,6 @@ bool Eras::IsOfRestoredNode(EraId era, WriterId writer) const {
   return maker != groups_.at(era).makers.end() && WasRestored(maker->second, era);
 }
 
-std::optional<OriginAt> Eras::FindNeededButLost(GroupId number) const {
-  const EraId* const era = Latest(number);
-  if (era == nullptr || groups_.at(*era).dropped || groups_.at(*era).ended) return std::nullopt;
-  for (const OriginAt& last : groups_.at(*era).coverage.needed().origins()) {
-    if (HeldByAnyMember(*era, last.origin) < last.seq) return last;
-  }
-  return std::nullopt;
-}
-
 OriginSeq Eras::HeldByAnyMember(EraId era, WriterId writer) const {
   OriginSeq most;
   for (const NodeId member : groups_.at(era).members.back().Members()) {

@@ -101,8 +101,6 @@ class Eras {
   bool HasRestore(EraId era) const { return IsKnown(era) && !groups_.at(era).restored.empty(); }
   // Whether the node that has made the log was. Its entries may then appear at any time.
   bool IsOfRestoredNode(EraId era, WriterId writer) const;
-  // An entry that the namespace's log needs, and that no member's disk holds.
-  std::optional<OriginAt> FindNeededButLost(GroupId group) const;
   // nullptr: the era is not tracked or has ended.
   const CreatedLogs* PlainLogsOf(EraId era) const;
   // `mode`: that of the committed log at this entry, which is applied by itself.
@@ -181,6 +179,7 @@ class Eras {
   std::vector<Owed> OutsideCut(EraId era) const;
   // nullptr: it is no eventual era that has ended.
   const VersionVector* CutOf(EraId era) const;
+  bool IsOnDiskOf(NodeId node, EraId era, OriginAt dot) const;
   bool WasCreated(EraId era, OriginAt dot, const OriginEntry& entry) const;
   // Whether the era's latest switch leaves the node out.
   bool IsAbsent(NodeId node, EraId era) const;
@@ -309,7 +308,6 @@ class Eras {
   // Peers may still count on it.
   static bool HeldBefore(const Node& node, EraId era, OriginAt dot);
   bool IsOnSomeDisk(EraId era, OriginAt dot) const;
-  bool IsOnDiskOf(NodeId node, EraId era, OriginAt dot) const;
   // After a member has left.
   void CheckHandover(EraId era);
   void CheckRows(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,

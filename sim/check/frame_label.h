@@ -18,4 +18,7 @@ struct FrameLabel {
   DiskPoint receiver;  // the latest that the sender has heard of
 };
 
+// Where a node keeps what it has heard of its peers: a crash leaves only the disk.
+enum class Memory : std::uint8_t { kProcess, kDisk };
+
 }  // namespace quorate::sim

@@ -145,12 +145,11 @@ constexpr CheckRow kCheckRows[] = {
      "a node missed or ignored corrupt data"},
     {Check::kRecoveredTwice, "I-47", "recovering twice gives the same result",
      "two recoveries from the same disk gave different results"},
-    {Check::kRepairInTime, "REPAIR-1",
-     "a connected cluster repairs all damage in time, except where a fault has destroyed the last "
-     "copy",
+    {Check::kRepairInTime, "REPAIR-1", "a connected cluster repairs all damage in time",
      "the cluster did not repair its damage in time"},
     {Check::kStopsOnlyWithoutCopy, "REPAIR-2",
-     "a node gives up a repair only if a fault has destroyed a last copy",
+     "a node gives up a repair only if it was removed, is the only voter, or has lost the only "
+     "copy of an origin entry with a damaged file",
      "a node gave up a repair although a copy of the data exists"},
     {Check::kRepairRestoresEntry, "REPAIR-3",
      "a repair writes exactly the entry that the log had in that place",
@@ -185,10 +184,6 @@ constexpr CheckRow kCheckRows[] = {
      "a restored node ended its recovery too early or too late"},
     {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time",
      "a node did not finish its recovery in time"},
-    {Check::kOldClusterServes, "OLD-7",
-     "after old disks may have lost writes, the healed cluster converges and serves again in time; "
-     "a member with an era or a seal that its leader's log lacks refuses requests instead",
-     "the cluster did not serve again after old disks were restored"},
 
     // ## State machine and sessions
     {Check::kExactlyOnce, "I-50",
@@ -232,10 +227,12 @@ constexpr CheckRow kCheckRows[] = {
      "an operation's log position is a committed entry that belongs to this operation",
      "a reply names a log entry that does not belong to its operation"},
     {Check::kVersionOrder, "LIN-4",
-     "the history of each key is linearizable, judged by versions alone, without log positions",
+     "the history of each key is linearizable, judged by versions alone, without log positions. It "
+     "does not apply to runs in which users' programs write",
      "the history of a key is not linearizable"},
     {Check::kSearch, "LIN-5",
-     "some order of the operations respects real time and explains every reply",
+     "some order of the operations respects real time and explains every reply. It does not apply "
+     "to runs in which users' programs write",
      "the clients' history is not linearizable"},
 
     // ## Eventual namespaces and mode switches
@@ -247,28 +244,32 @@ constexpr CheckRow kCheckRows[] = {
      "a mode or an epoch is served in it",
      "a node went back to an earlier mode, or served a request in the wrong one"},
     {Check::kFence, "SW-3",
-     "a fenced node accepts no writes, and an eventual era keeps its members and ends only "
-     "once all but its absentees are fenced and hold exactly the cut",
+     "a fenced node accepts no writes, and an eventual era keeps its members and ends only once "
+     "all but its absentees are fenced and hold exactly the cut. A restored node has forgotten its "
+     "fence",
      "a switch to strong did not stop all eventual writes before it completed"},
     {Check::kCut, "SW-4",
      "an eventual era ends with every entry that any member but an absentee reported holding, "
      "with a majority of its voters, and with no entry that was never created",
      "a switch to strong left out writes that members held, or included unknown ones"},
     {Check::kFate, "SW-7",
-     "an acknowledged eventual write is an entry with the requested content, is on as many "
-     "disks as requested, and remains on a disk or in the state that the next era starts with; "
-     "only absentees hold what that state lacks, and never a quorum write",
+     "an acknowledged eventual write is an entry with the requested content, is on as many disks "
+     "as requested, and remains on a disk or in the state that the next era starts with; only "
+     "absentees hold what that state lacks, and never a quorum write. A lost or restored disk "
+     "takes its copies along, so a quorum write may then become late",
      "an acknowledged eventual write was lost, changed, or stored on too few disks"},
     {Check::kVectorStays, "SW-9",
      "a replica holds every entry of an eventual era that it reported holding, across restarts",
      "a replica lost eventual writes that it had reported holding"},
     {Check::kMergeOfVector, "SW-16",
      "the visible state of an eventual namespace is the merge of exactly the entries that its "
-     "vector names; equal vectors mean equal states",
+     "vector names; equal vectors mean equal states. Left out are a replica with a planted row and "
+     "its copies, until the majority replaces them, and a dropped namespace",
      "an eventual replica shows data that does not follow from the writes that it has merged"},
     {Check::kCollected, "SW-17",
      "tombstones and entries of an eventual era are removed only once enough members hold them, "
-     "and no later entry is as old as a removed tombstone",
+     "and no later entry is as old as a removed tombstone. A restored node may write such an "
+     "entry, and a damaged node may compact early to repair itself",
      "a tombstone or an eventual write was garbage-collected too early"},
     {Check::kGarbageIsCollected, "GC-1",
      "once all members are healed, they remove the tombstones, expired rows and retained logs "
@@ -289,21 +290,25 @@ constexpr CheckRow kCheckRows[] = {
      "a conflict was recorded for writes that did not conflict"},
     {Check::kConflictIsListed, "CONFLICT-2",
      "once the replicas have converged, each eventual write has won, was overwritten by a write "
-     "that saw it, or is recorded as a conflict",
+     "that saw it, or is recorded as a conflict. Left out are deletes and keys with a TTL, whose "
+     "rows may be collected first, and puts that a replay merges in another order",
      "an eventual write was overwritten unseen, and no conflict was recorded"},
     {Check::kLateDecidedOnce, "LATE-1",
-     "a late entry is one that its origin wrote durably, and is decided once",
+     "a late entry is one that its origin wrote durably, and is decided once. After a restore or "
+     "log damage its holder may submit it again",
      "a late write was decided twice, or was never durably written"},
     {Check::kLateVerdict, "LATE-2",
      "a late write is applied unless a write or delete of its key outranks it, and is "
      "otherwise listed with its value; so is what it displaces unseen",
      "a late write was wrongly applied, or wrongly left out of the late list"},
     {Check::kLateIsKept, "LATE-3",
-     "a node keeps an acknowledged late write, and its debt, until the write is decided",
+     "a node keeps an acknowledged late write, and its debt, until the write is decided. A node "
+     "with a damaged log may report its loss instead; a restored node may drop a write of an era "
+     "that the namespace has forgotten",
      "a node dropped an acknowledged late write before it was decided"},
     {Check::kLateIsSeen, "LATE-4",
-     "a request waits for the late writes that its client has seen, and an unpinned one for "
-     "its node's fallback writes of its keys",
+     "a request waits for the late writes that its client has seen, and an unpinned one for its "
+     "node's fallback writes of its keys. A damaged log may have lost them",
      "a request missed a late write that it had to wait for"},
     {Check::kOwnWritesStand, "LATE-5",
      "if nobody else has touched a key, it ends as its own node's clients last saw it; a late "
@@ -319,8 +324,8 @@ constexpr CheckRow kCheckRows[] = {
      "unpinned connections",
      "fallback served a request that it must refuse"},
     {Check::kFallbackResult, "FALLBACK-2",
-     "fallback stores what it acknowledges, and shows the applied state under the node's "
-     "undecided writes, and only durable ones",
+     "fallback stores what it acknowledges, and shows the applied state under the node's undecided "
+     "writes, and only durable ones. The node judges expiry by its own clock",
      "fallback lost a write or returned the wrong value"},
     {Check::kFallbackBase, "FALLBACK-3",
      "the base of a fallback write is the index as of which its node showed that key",
@@ -346,7 +351,8 @@ constexpr CheckRow kCheckRows[] = {
      "a quorum read missed a write that a majority held"},
     {Check::kLagIsTrue, "LAG-1",
      "the lag and the missing entries that a node reports lie between what a member really lacks "
-     "and what it lacked when news of it last arrived",
+     "and what it lacked when news of it last arrived. Sealed logs count once both have applied "
+     "the seal",
      "a node reports the wrong replication lag"},
     {Check::kNoFork, "FORK-1", "no origin log forks, although nodes return with old disks",
      "two nodes hold different writes at the same position of an origin log"},
@@ -373,7 +379,8 @@ constexpr CheckRow kCheckRows[] = {
      "an expired key came back"},
     {Check::kOverInTheNextEra, "EXP-3",
      "a key that an eventual era hid as expired is absent in the strong era that follows, provided "
-     "that the nodes' cluster times are within the clock bound",
+     "that the nodes' cluster times are within the clock bound. Reads of an absentee or in "
+     "fallback use the node's own clock, and are left out",
      "a key that had expired came back after a switch to strong"},
     {Check::kTimeKeepsPace, "EXP-4",
      "a TTL lasts its duration: between cold starts, cluster time stays within the clock bound of "
@@ -423,7 +430,7 @@ constexpr CheckRow kCheckRows[] = {
      "a transaction ran although a watched key had changed or its watch had failed"},
     {Check::kEventualResult, "CONN-6",
      "an eventual transaction's results and writes, including whether a delete found its key, "
-     "follow from the rows that its node had",
+     "follow from the rows that its node had. A replica with a planted row is left out",
      "an eventual transaction got the wrong result, or wrote the wrong rows"},
     {Check::kTtlStart, "CONN-7",
      "a relative TTL counts from a cluster time between the request's submission and its result",
@@ -467,7 +474,7 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kWatchLevel, "WATCH-3",
      "once a stream is drained, its watches have every change that the node has applied, a "
      "resetting watch's rows equal the node's and lack those that have expired, and every command "
-     "is answered",
+     "is answered. A state that its node cannot read is left out until it can",
      "a watch stayed behind its node, or left a command unanswered"},
     {Check::kLeaderlessWatchEnds, "WATCH-4",
      "a node that has no leader ends the streams that require one, within two election timeouts "
@@ -515,7 +522,7 @@ constexpr CheckRow kCheckRows[] = {
      "a node acted on a mode, or compacted entries, before that was durable"},
     {Check::kCollectionRules, "STEP-5",
      "a collection or a release names every entry that it depends on, refreshes included, and is "
-     "applied only once they are merged",
+     "applied only once they are merged. Unknown entries of a restored node are left out",
      "a garbage collection ignored entries that it depends on"},
     {Check::kEventualRules, "STEP-6",
      "an eventual replica's clock is past all its entries, its reads and refresh floors never go "
@@ -540,7 +547,9 @@ constexpr CheckRow kCheckRows[] = {
      "the healed core elects a leader in time; the bound is extended while a snapshot waits for "
      "eventual writes with future timestamps",
      "the healed cluster elected no leader in time"},
-    {Check::kAnswerInTime, "LIVE-2", "a client's operation is answered in time",
+    {Check::kAnswerInTime, "LIVE-2",
+     "a client's operation is answered in time. A request that meets a split vote may fail; I-19 "
+     "bounds those",
      "the healed cluster did not serve a client's operation in time"},
     {Check::kConvergenceInTime, "LIVE-3",
      "the logs and states of the healed core converge in time, its late writes are decided and "
@@ -548,7 +557,8 @@ constexpr CheckRow kCheckRows[] = {
      "the healed cluster did not converge in time"},
     {Check::kProgressInCalm, "LIVE-4",
      "a group makes progress in time during faults, whenever no lasting fault is active or the "
-     "nodes and links of a quorum are healthy",
+     "nodes and links of a quorum are healthy. A replica that reports a recovery, repair or "
+     "backlog is bound only by OLD-6, REPAIR-1 and LIVE-3",
      "a group made no progress although a quorum was healthy"},
     {Check::kWakeups, "LIVE-5", "no node requests wake-ups at the same instant forever",
      "a node requested wake-ups in an endless loop"},
@@ -591,8 +601,7 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kReadyNodeServes, "READY-1",
      "a node does not report that it is ready while it is cut off from the quorum that it needs, "
      "lacks a usable state or what was committed before its boot, or refuses eventual writes "
-     "because of its "
-     "timestamps",
+     "because of its timestamps. A node that reports fallback may be ready",
      "a node reported that it is ready although it cannot serve"},
     {Check::kServingNodeIsReady, "READY-2",
      "a node that serves an eventual namespace without a quorum reports that it is ready for "
@@ -624,7 +633,7 @@ constexpr CheckRow kCheckRows[] = {
      "a removed node kept serving, or a member claimed to be removed"},
     {Check::kWritesAreHandedOver, "MEMBER-3",
      "when a member that is not declared lost is removed, the remaining members hold every "
-     "acknowledged eventual write",
+     "acknowledged eventual write. Left out are writes that only a lost or restored disk held",
      "the removal of a member lost an acknowledged eventual write"},
 
     // ## Final state, boot and replies
@@ -635,11 +644,13 @@ constexpr CheckRow kCheckRows[] = {
      "a state equals the result of applying the committed log to an empty state",
      "a node's final state does not follow from the committed log"},
     {Check::kNothingLeft, "SCAN-3",
-     "no store holds data of a dropped namespace or of a replaced state",
+     "no store holds data of a dropped namespace or of a replaced state. A node that has left a "
+     "namespace may keep an unfinished rebuild of it",
      "a store still holds data of a dropped namespace or a replaced state"},
     {Check::kStoreRecovered, "BOOT-1", "an undamaged store recovers",
      "a node could not recover from an undamaged store"},
-    {Check::kStopHasReason, "BOOT-2", "a node stops only after a failure",
+    {Check::kStopHasReason, "BOOT-2",
+     "a node stops only after a failure. Lasting read errors count as one",
      "a node stopped although nothing had failed"},
     {Check::kLogIsThere, "BOOT-3", "a node that lost its log does not start",
      "a node started although it had lost its log"},
@@ -680,9 +691,17 @@ constexpr CheckRow kCheckRows[] = {
      "a node served a namespace that it knew was dropped"},
     {Check::kSpoiledFrame, "CODEC-1", "a frame that was corrupted in transit is rejected",
      "a node accepted a frame that was corrupted in transit"},
-    {Check::kExcuse, "EXCUSE-1",
-     "a run that ends as excused has a valid certificate of quorum loss",
-     "a run was excused although no quorum was lost"},
+    {Check::kCommittedIsKept, "KEEP-1",
+     "beyond the fault model, a node truncates nothing that its own commit index covers",
+     "a node truncated an entry that it knew to be committed"},
+    {Check::kContradictedStateIsKept, "KEEP-2",
+     "beyond the fault model, a node installs no snapshot of a log that contradicts an entry which "
+     "it knows to be committed",
+     "a node replaced its committed data with the snapshot of a leader that had lost it"},
+    {Check::kDivergenceRaisesAlarm, "KEEP-3",
+     "beyond the fault model, healed members that serve a namespace at one position have equal "
+     "digests, or one of them raises an alarm",
+     "two members serve different data, and neither raises an alarm"},
     {Check::kAssertion, "ASSERT", "no assertion of the engine fails", "an assertion did not hold"},
 };
 
@@ -718,6 +737,18 @@ CheckSet InvariantChecks() {
   for (const Check own_key : {Check::kLogBytes, Check::kStateBytes, Check::kCatchesUp})
     checks.reset(static_cast<std::size_t>(own_key));
   return checks.reset(static_cast<std::size_t>(Check::kAssertion));
+}
+
+CheckSet ChecksBeyondModel() {
+  using enum Check;
+  CheckSet checks;
+  for (const Check check :
+       {kCommittedIsKept, kContradictedStateIsKept, kDivergenceRaisesAlarm, kAssertion,
+        kRecoveredTwice, kRoundTrip, kSpoiledFrame, kDigestOfContent, kStoreRecovered, kLogIsThere,
+        kOldDiskHasCause, kBackendResult, kBackendRecovery, kAnsweredOnce, kWellFormedAnswer,
+        kWakeups, kRunEnds})
+    checks.set(static_cast<std::size_t>(check));
+  return checks;
 }
 
 std::optional<Check> CheckOf(std::string_view id) {

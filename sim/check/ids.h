@@ -167,7 +167,6 @@ enum class Check : std::uint8_t {
   kRecoveringCandidateNeedsAll,
   kRecoveryNeedsNewEntry,
   kRecoveryEnds,
-  kOldClusterServes,
   kSnapshotRules,
   kLeadershipRules,
   kProposalRules,
@@ -196,7 +195,9 @@ enum class Check : std::uint8_t {
   kWellFormedAnswer,
   kDroppedRefused,
   kSpoiledFrame,
-  kExcuse,
+  kCommittedIsKept,
+  kContradictedStateIsKept,
+  kDivergenceRaisesAlarm,
   kAssertion,
   kCount_,
 };
@@ -212,6 +213,8 @@ const char* MeaningOf(Check check);
 const char* FailureTextOf(Check check);
 // Those that `"invariants": "none"` turns off.
 CheckSet InvariantChecks();
+// Those that hold under any fault: the weaker promise, and what each process owes on its own.
+CheckSet ChecksBeyondModel();
 // nullopt: nothing is reported under that id.
 std::optional<Check> CheckOf(std::string_view id);
 

@@ -259,24 +259,10 @@ bool Invariants::IsRecovering(NodeId id, GroupId group) {
   return parts_->cluster.FindSlot(group) && parts_->At(id, group).IsRecovering();
 }
 
-bool Invariants::IsOnlyVoterInCopy(NodeId id) {
-  const std::optional<std::vector<GroupImage>>& copy = parts_->At(id).copy;
-  const auto is_alone = [id](const Configuration& members) {
-    return members.incoming == NodeSet{id};
-  };
-  for (std::uint32_t slot = 0; copy && slot < copy->size(); ++slot) {
-    const GroupImage& image = (*copy)[slot];
-    const std::vector<Index>& placed = image.configurations();
-    if (is_alone(placed.empty() ? image.start().configuration
-                                : parts_->cluster.ghost(slot).configurations.at(
-                                      {placed.back(), image.At(placed.back())->term})))
-      return true;
-  }
-  return false;
-}
+const NodeSet& Invariants::UnnoticedRollbacks() const { return parts_->old_disks.unnoticed(); }
 
-std::optional<std::string> Invariants::TakeMissedOldDisk() {
-  return parts_->old_disks.TakeMissed();
+bool Invariants::HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory) {
+  return parts_->old_disks.HasHeardSinceCopy(peer, node, memory);
 }
 
 Index Invariants::map_durable(NodeId id, GroupId group) const {
@@ -293,12 +279,6 @@ std::optional<Generation> Invariants::generation(NodeId id, GroupId group) {
 std::optional<Term> Invariants::term(NodeId id, GroupId group, Index index) {
   if (!parts_->cluster.FindSlot(group)) return std::nullopt;
   return parts_->At(id, group).written().TermAt(index);
-}
-
-std::optional<Term> Invariants::committed_term(GroupId group, Index index) const {
-  const auto slot = parts_->cluster.FindSlot(group);
-  const GhostEntry* const entry = slot ? parts_->cluster.ghost(*slot).Committed(index) : nullptr;
-  return entry == nullptr ? std::nullopt : std::optional(entry->term);
 }
 
 Term Invariants::WithoutSkips(GroupId group, Term term) const {

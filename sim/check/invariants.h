@@ -129,18 +129,16 @@ class Invariants {
   bool MayHoldDurably(NodeId node, GroupId group, Index index);
   // Whether the node was restored, and has since written no committed entry of the group that is newer than the restore.
   bool IsRecovering(NodeId node, GroupId group);
-  // Whether the copy of the node's disk makes it the only voter of some group.
-  bool IsOnlyVoterInCopy(NodeId node);
-  // Says if a restored node has just linked with a peer that could not notice it, before any other.
-  std::optional<std::string> TakeMissedOldDisk();
+  // The nodes that were restored, and have not noticed that yet.
+  const NodeSet& UnnoticedRollbacks() const;
+  // Whether `peer` remembers a write that the copy of the node's disk lacks.
+  bool HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory);
   // How much of the map is durable at the node, as it was told; 0 if nothing was.
   Index map_durable(NodeId node, GroupId group) const;
   // The generation of the group in the node's log, as it was written last; nullopt: it holds no such group.
   std::optional<Generation> generation(NodeId node, GroupId group);
   // The term of an entry in the node's log, as it was written last; nullopt: there is none.
   std::optional<Term> term(NodeId node, GroupId group, Index index);
-  // nullopt: no entry is known to be committed there.
-  std::optional<Term> committed_term(GroupId group, Index index) const;
   // The leader of the highest term so far; 0 = nobody.
   NodeId latest_leader(GroupId group) const;
   // What `term` would be if no candidate had skipped any.

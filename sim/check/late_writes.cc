@@ -175,6 +175,7 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
                                    const std::optional<std::set<EntryName>>& only) {
   const Group* const group = Find(era.group);
   if (group == nullptr || IsGone(node)) return;
+  // A write that only a fragile node holds may be lost, and is once the namespace keeps no cut of its era.
   const bool is_forgotten = restored_.contains(node) && !group->model->late().Remembers(era.era);
   for (const Eras::Owed& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
@@ -188,12 +189,7 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
     if (last && (!verdict || *verdict > upto) &&
         fallback_.OnCompacted(node, era, owed.dot, *last, *group->model))
       continue;
-    if (is_forgotten) {
-      if (!verdict)
-        forgotten_write_ = absl::StrCat("n", node.value(), " ", how, " with the acknowledged ",
-                                        NameOfLate(era, owed.dot));
-      continue;
-    }
+    if (is_forgotten) continue;
     const bool may_be_unreadable = damaged_.contains(node) && owed.holders.size() > 1;
     verdicts_.Expect(Check::kLateIsKept, verdict ? *verdict <= upto : may_be_unreadable, [&] {
       return absl::StrCat("n", node.value(), " ", how, ", but the acknowledged ",

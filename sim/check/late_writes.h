@@ -60,10 +60,6 @@ class LateWriteCheck {
   const ReferenceModel* ModelOf(GroupId group) const;
   // Whether a fault may have made a node forget or repeat late writes.
   bool HasDiskFault() const { return !damaged_.empty() || !restored_.empty() || !wiped_.empty(); }
-  // Names a write that a restored node has dropped, because the namespace has forgotten its era.
-  std::optional<std::string> TakeForgottenWrite() {
-    return std::exchange(forgotten_write_, std::nullopt);
-  }
   void OnEnd();
 
   // What the node has yet to drain or settle.
@@ -116,7 +112,6 @@ class LateWriteCheck {
   std::set<std::pair<EraId, WriterId>> deleted_;  // logs
   std::set<NodeId> restored_;
   std::set<GroupId> restored_groups_;
-  std::optional<std::string> forgotten_write_;
 };
 
 }  // namespace quorate::sim

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "engine/base/check.h"
-#include "sim/check/exemptions.h"
 #include "sim/check/ids.h"
 
 namespace quorate::sim {
@@ -49,25 +48,27 @@ class Verdicts {
   // not for a check that is passed over.
   template <class What>
   bool Expect(Check check, bool holds, const What& what) {
-    counts_.Add(check);
+    Count(check);
     if (holds) return true;
     if (!PassesOver(check)) Report(check, what());
     return false;
   }
-  void Count(Check check, std::uint64_t count = 1) { counts_.Add(check, count); }
+  void Count(Check check, std::uint64_t count = 1) {
+    if (Applies(check)) counts_.Add(check, count);
+  }
 
+  // Before the run: the other checks say nothing about it, so they are neither reported nor counted.
+  void RestrictTo(const CheckSet& checks) { excluded_ = ~checks; }
   // From now on these are passed over.
   void Ignore(const CheckSet& checks) { ignored_ = checks; }
   // Whether a violation of `check` is passed over; it is counted then.
   bool PassesOver(Check check) {
-    if (!ignored_.test(static_cast<std::size_t>(check)) && !exemptions_.Suspends(check))
-      return false;
+    if (!Applies(check)) return true;
+    if (!ignored_.test(static_cast<std::size_t>(check))) return false;
     passed_over_.Add(check);
     return true;
   }
 
-  Exemptions& exemptions() { return exemptions_; }
-  const Exemptions& exemptions() const { return exemptions_; }
   bool found() const { return first_.has_value(); }
   const std::optional<Violation>& first() const { return first_; }
   void set_event(std::uint64_t event) { event_ = event; }
@@ -76,12 +77,14 @@ class Verdicts {
   const CheckCounts& passed_over() const { return passed_over_; }
 
  private:
+  bool Applies(Check check) const { return !excluded_.test(static_cast<std::size_t>(check)); }
+
   std::optional<Violation> first_;
   std::uint64_t event_ = 0;
   CheckCounts counts_;
   CheckSet ignored_;
   CheckCounts passed_over_;
-  Exemptions exemptions_;
+  CheckSet excluded_;
 };
 
 }  // namespace quorate::sim

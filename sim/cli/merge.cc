@@ -106,6 +106,7 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
     FileSummary& file = sum.files[i];
     file.runs += more.files[i].runs;
     file.events += more.files[i].events;
+    if (file.beyond_model.empty()) file.beyond_model = more.files[i].beyond_model;
     for (const auto& [severity, count] : more.files[i].by_severity)
       file.by_severity[severity] += count;
     AddCounters(file.marks, more.files[i].marks);

@@ -17,7 +17,7 @@ void WorkerFields(T& self, auto& fields) {
     fields(self.verdict, self.violation, self.excuse, self.events, self.virtual_ns,
            self.digest.value, self.injected, self.checked, self.marks, self.operations,
            self.ignored, self.states.clusters, self.states.nodes, self.clients, self.warnings,
-           self.hazards, self.sightings, self.aimed, self.outcomes);
+           self.hazards, self.sightings, self.aimed, self.outcomes, self.beyond_model);
   } else if constexpr (MaybeConst<T, Violation>) {
     fields(self.id, self.what, self.event);
   } else if constexpr (MaybeConst<T, ClientFigures>) {
@@ -105,8 +105,6 @@ Severity SeverityOf(const RunRecord& record) {
   switch (record.result.verdict) {
     case Verdict::kPass:
       return Severity::kPass;
-    case Verdict::kExcused:
-      return Severity::kExcused;
     case Verdict::kUnknown:
       return Severity::kUnknown;
     case Verdict::kFail:

@@ -175,6 +175,10 @@ std::uint64_t AskedFor(const Summary& summary) {
   return shard.index >= seeds ? 0 : (seeds - shard.index - 1) / shard.of + 1;
 }
 
+std::string BeyondModelLine(std::string_view subject, std::string_view how) {
+  return Cat("fault model  ", subject, " beyond it (budget.over_budget): ", how, "\n");
+}
+
 }  // namespace
 
 std::string ShellWord(const std::string& word) {
@@ -261,6 +265,11 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   std::string text =
       Cat("runs         ", Grouped(runs), " in ", Counted(summary.files().size(), "scenario"),
           ", seeds from ", first_seed, "\n");
+  for (const std::string_view how : {kByWeakerPromise, kByAllChecks}) {
+    const auto files = std::ranges::count(summary.files(), how, &FileSummary::beyond_model);
+    if (files > 0)
+      text += BeyondModelLine(files == 1 ? "1 scenario goes" : Cat(files, " scenarios go"), how);
+  }
   if (summary.origin().is_exploration) text += ExploredLine(summary.runs());
   if (const std::optional<Shard>& shard = summary.shard()) {
     text += Cat("shard        ", shard->index, "/", shard->of,
@@ -282,7 +291,9 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
 }
 
 std::string VerdictLine(const RunResult& result) {
-  return Cat("verdict      ", NameOf(result.verdict), "\n");
+  return Cat(
+      "verdict      ", NameOf(result.verdict), "\n",
+      result.beyond_model.empty() ? "" : BeyondModelLine("the scenario goes", result.beyond_model));
 }
 
 std::string RenderShrunk(const Finding& finding) {

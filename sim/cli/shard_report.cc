@@ -58,6 +58,7 @@ void ReportFields(T& self, auto& field) {
     field("marks", self.marks);
     field.Derived("clients", [&](auto&) { return ClientsJson(self.clients); });
     field("program_warnings", self.hazards, OmitIf(self.hazards.empty()));
+    field("beyond_model", self.beyond_model, OmitIf(self.beyond_model.empty()));
     field("schedule", self.schedule, OmitIf(self.schedule.empty()));
   } else if constexpr (MaybeConst<T, Finding>) {
     field("verdict", self.severity);

@@ -240,6 +240,7 @@ void Summary::Add(const RunRecord& record) {
   const RunResult& result = record.result;
   totals_.events += result.events;
   file.events += result.events;
+  if (file.beyond_model.empty()) file.beyond_model = record.result.beyond_model;
   totals_.virtual_ns += result.virtual_ns;
   AddTo(totals_.injected, result.injected);
   AddTo(totals_.aimed, result.aimed);

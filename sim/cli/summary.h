@@ -84,6 +84,7 @@ struct FileSummary {
   std::map<std::string, std::int64_t> mark_shares;
   std::uint64_t runs = 0;
   std::uint64_t events = 0;
+  std::string beyond_model;  // as in RunResult
   std::map<Severity, std::uint64_t> by_severity;
   std::map<std::string, MarkCount> marks;
   std::map<std::string, MarkCount> faults;  // `runs`: in which it was configured

@@ -70,6 +70,20 @@ service::Request ManagementOf(const ScriptedOperation& step, const Shared& share
   return WithOptions(wanted, std::get<ScriptedSwitch>(step.what));
 }
 
+const ChangeMembers* MemberChangeOf(const service::Request& request) {
+  const auto* const change = std::get_if<service::ChangeCatalogue>(&request);
+  return change == nullptr ? nullptr : std::get_if<ChangeMembers>(&change->command);
+}
+
+std::optional<Risk> RiskOfRequest(const service::Request& request, const Shared& shared) {
+  if (const ChangeMembers* const change = MemberChangeOf(request)) return *change;
+  const auto* const wanted = std::get_if<service::SwitchNamespace>(&request);
+  if (wanted == nullptr || wanted->mode != Mode::kStrong) return std::nullopt;
+  const ReferenceModel* const model = shared.serial.model(wanted->group);
+  if (model == nullptr) return std::nullopt;
+  return risk::SwitchToStrong{wanted->group, model->mode().era};
+}
+
 // The retry that follows the operation's latest wait; after the last one that is written, that one again.
 const ScriptedRetry* ScriptedRetryOf(const ClientOperation& operation) {
   const std::vector<ScriptedRetry>& retries = operation.script->retries;
@@ -185,7 +199,7 @@ void Client::Issue(const ScriptedOperation& step, std::optional<Mode> mode) {
     return Send(socket_, std::move(pipeline));
   }
   Begin(step, mode);
-  Attempt();
+  if (operation_) Attempt();
 }
 
 bool Client::OnTurn(const Event& event) {
@@ -460,9 +474,11 @@ void Client::Begin(const ScriptedOperation& step, std::optional<Mode> mode) {
                             .deadline = shared_.now() + TimeoutNs()};
   if (!operation.call) {
     const Mode other = standing.mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong;
-    operation.item.what =
+    const service::Request request =
         ManagementOf(step, shared_, group, {group, mode.value_or(other), standing.epoch});
-    operation_ = std::move(operation);
+    operation.item.what = request;
+    const std::optional<Risk> risk = RiskOfRequest(request, shared_);
+    if (!risk || shared_.fault_model.Admit(*risk)) operation_ = std::move(operation);
     return;
   }
   KeyRequestOptions options{number_, standing, is_serving(), std::nullopt, step.is_pinned};
@@ -564,7 +580,7 @@ void Client::Judge(Judgement how, Refusal refusal) {
   // The bound on the whole operation allows for split votes; a node's request timeout does not.
   const bool is_one_attempt = how == Judgement::kRefused || how == Judgement::kUnknown;
   const GroupId group = operation_->item.group;
-  if (is_one_attempt ? shared_.MayFail(group, operation_->begun) : shared_.IsLeftOut(group)) return;
+  if (is_one_attempt && shared_.MayFail(group, operation_->begun)) return;
   shared_.edges.OnServed({.begun = operation_->begun,
                           .ended = shared_.now(),
                           .bound = context_.serve_bound_ns,
@@ -584,7 +600,7 @@ void Client::OnResult(const service::Result& result, NodeId node) {
   if (result.is_done()) {
     Judge(Judgement::kAnswered);
     // After a disk has lost synced data, a session may return the result of another request.
-    const bool is_foreign = shared_.is_record_void() && operation.call &&
+    const bool is_foreign = !shared_.has_ghost_state() && operation.call &&
                             !FitsCall(shared_.recorder.at(*operation.data()->recorded).call,
                                       std::get<TxnResult>(result.body));
     return Finish(is_foreign ? OutcomeClass::kInfo : OutcomeClass::kOk, &result, node);
@@ -637,6 +653,11 @@ void Client::Finish(OutcomeClass outcome, const service::Result* result, NodeId 
   const GroupId group = operation.item.group;
   ++timer_;
   if (!operation.call) {
+    const ChangeMembers* const change =
+        MemberChangeOf(std::get<service::Request>(operation.item.what));
+    const std::size_t answered = operation.refused + (outcome == OutcomeClass::kOk ? 1 : 0);
+    if (change != nullptr && answered == operation.attempts.size())
+      shared_.fault_model.OnAnswered(*change);
     if (outcome == OutcomeClass::kOk) FinishManagement(operation, *result);
     return ScheduleTurn();
   }
@@ -708,7 +729,7 @@ void Client::FinishManagement(const ClientOperation& operation, const service::R
   }
   const auto* const reply = std::get_if<CatalogueReply>(&result.body);
   if (reply == nullptr) return;
-  if (!shared_.is_record_void()) {
+  if (shared_.has_ghost_state()) {
     const auto& change =
         std::get<service::ChangeCatalogue>(std::get<service::Request>(operation.item.what));
     shared_.catalogue.OnReply({.command = EncodeCatalogueCommand(change.command),

@@ -146,6 +146,7 @@ void Administrator::Ask(Machine& machine, const Wish& wish) {
   if (!machine.serving() || machine.paused()) return;
   const Raft* raft = machine.replica()->group(wish.group);
   if (raft == nullptr) return;
+  if (!shared_.fault_model.Admit(risk::VoterChange{wish.group, wish.change})) return;
   ChangeMembersAction change = wish.change;
   change.node = machine.id();
   // In what is written down it stands only if it says something: so a change can be left out before this one.

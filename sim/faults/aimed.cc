@@ -1,5 +1,4 @@
 #include "sim/faults/aimed.h"
-#include "sim/check/eras.h"
 
 #include <algorithm>
 #include <map>
@@ -41,14 +40,22 @@ struct AimedFaults::Fault {
 
 namespace {
 
-constexpr int kMaxAimedDraws = 4;  // to find parameters within the budget
+constexpr int kMaxAimedDraws = 4;  // to find parameters that the fault model allows
 
 // Whether the node's disk permanently loses or changes data, in a way that no scrub repairs.
 bool DestroysData(const Action& action) {
   const auto* const crash = std::get_if<CrashAction>(&action);
   return std::holds_alternative<WipeAction>(action) ||
          std::holds_alternative<CorruptAction>(action) ||
+         std::holds_alternative<OldImageAction>(action) ||
          (crash != nullptr && crash->lose != Loss::kNothing);
+}
+
+// Only a recipe can make sure that the cluster recovers from these.
+bool NeedsRecipe(const Action& action) {
+  const auto* const crash = std::get_if<CrashAction>(&action);
+  return crash != nullptr && (crash->lose == Loss::kRow || crash->lose == Loss::kStrongRow ||
+                              crash->lose == Loss::kOrigins);
 }
 
 // 0: the event was not a node's.
@@ -249,47 +256,28 @@ void AimedFaults::AimDamage(DamageAction& damage) const {
   const auto is_scarce = [&](const std::string& key) {
     return lost_elsewhere.contains(key) || EndsItsLog(victim.disk().log.rows(), key);
   };
-  for (int i = 0; i < kMaxPlaces && std::ranges::none_of(HitOf(damage).log_keys, is_scarce); ++i)
-    damage.salt += kMaxAimedDraws;
-}
-
-DataLoss::Hit AimedFaults::HitOf(const DamageAction& damage) const {
-  DataLoss::Hit hit{std::get<NodeId>(damage.node)};
-  DiskFaults& disk = machines_[shared_.EndpointOf(hit.node)]->disk_faults();
-  (damage.store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
-      disk.damage().KeysAt(damage.store, static_cast<std::uint64_t>(damage.salt));
-  return hit;
-}
-
-bool AimedFaults::IsWithinBudget(const Action& action, NodeId node) const {
-  if (IsOverBudget(action)) return shared_.config.aim.is_over_budget;
-  if (std::holds_alternative<OperationAction>(action)) return true;
-  const Endpoint endpoint = shared_.EndpointOf(node);
-  DataLoss::Hit hit{node};
-  if (const auto* damage = std::get_if<DamageAction>(&action)) {
-    hit = HitOf(*damage);
-    if (shared_.data_loss.WouldLoseLastCopy(hit)) return false;
-  } else if (DestroysData(action)) {
-    const auto destroys = [](const Fault& it) { return it.injected && DestroysData(*it.injected); };
-    if (!shared_.MayDamage(endpoint) || std::ranges::any_of(faults_, destroys)) return false;
-    // A restored node has lost data too, until it has caught up.
-    const auto has_caught_up = [&](GroupId group) {
-      return shared_.invariants.eras().HaveRestoresCaughtUp(NodeId(), group);
-    };
-    if (!std::ranges::all_of(shared_.members.groups(), has_caught_up) ||
-        shared_.budget.CountOf(Hurt::kRecovering) > 0)
-      return false;
-    const auto will_destroy = [this](const ScheduleEntry& entry) {
-      const AtTime* const at = std::get_if<AtTime>(&entry.when);
-      return at != nullptr && at->at_ns > shared_.now() && DestroysData(entry.action);
-    };
-    if (std::ranges::any_of(shared_.config.schedule, will_destroy)) return false;
-    hit.fails_reads = true;
-  } else {
-    return true;
+  for (int i = 0; i < kMaxPlaces; ++i, damage.salt += kMaxAimedDraws) {
+    const risk::Damage risk = RiskOf(damage);
+    if (std::ranges::any_of(risk.log_keys, is_scarce) && shared_.fault_model.Allows(risk)) return;
   }
-  const auto max_states = static_cast<std::size_t>(shared_.config.budget.damaged_states);
-  return max_states >= shared_.nodes || shared_.data_loss.IsWithinBudget(hit, max_states);
+}
+
+risk::Damage AimedFaults::RiskOf(const DamageAction& damage) const {
+  Machine& victim = *machines_[shared_.EndpointOf(std::get<NodeId>(damage.node))];
+  return victim.disk_faults().RiskOf(damage.store, static_cast<std::uint64_t>(damage.salt));
+}
+
+bool AimedFaults::IsWorthTrying(const Action& action, NodeId node) const {
+  if (const auto* damage = std::get_if<DamageAction>(&action))
+    return shared_.fault_model.Allows(RiskOf(*damage));
+  if (!DestroysData(action) || shared_.config.budget.over_budget) return true;
+  // The fragile nodes are few, and a recipe's loss comes first.
+  const auto will_destroy = [this](const ScheduleEntry& entry) {
+    const AtTime* const at = std::get_if<AtTime>(&entry.when);
+    return at != nullptr && at->at_ns > shared_.now() && DestroysData(entry.action);
+  };
+  return !NeedsRecipe(action) && std::ranges::none_of(shared_.config.schedule, will_destroy) &&
+         shared_.fault_model.Allows(risk::DiskLoss{node});
 }
 
 void AimedFaults::Inject(FaultId id) {
@@ -301,8 +289,7 @@ void AimedFaults::Inject(FaultId id) {
   const Fault fault = faults_[index];
   if (fault.command != nullptr) {
     const Action action = DrawCommand(fault);
-    if (IsWithinBudget(action, fault.target.node) && Apply(id, action, 0))
-      faults_[index].injected = action;
+    if (Apply(id, action, 0)) faults_[index].injected = action;
     return;
   }
   AimDice dice(fault.seed);
@@ -312,7 +299,7 @@ void AimedFaults::Inject(FaultId id) {
     if (auto* const damages = std::get_if<DamageAction>(&action)) AimDamage(*damages);
     // A node that has lost data takes no further part in the protocol.
     if (DestroysData(action) && draw == 0) continue;
-    if (!IsWithinBudget(action, fault.target.node)) continue;
+    if (!IsWorthTrying(action, fault.target.node)) continue;
     if (Apply(id, action, fault.is_for_good ? 0 : fault.target.duration_ns))
       faults_[index].injected = action;
     return;
@@ -333,10 +320,11 @@ Action AimedFaults::DrawCommand(const Fault& fault) const {
 }
 
 void AimedFaults::InjectDamage(FaultId id, const PlannedDamage& planned) {
-  for (int draw = 0; draw < kMaxAimedDraws; ++draw) {
+  constexpr int kMaxDraws = 12;  // few rows have an identical copy while writes go on
+  for (int draw = 0; draw < kMaxDraws; ++draw) {
     DamageAction damage{planned.node, planned.store, planned.salt + draw};
     AimDamage(damage);
-    if (shared_.data_loss.WouldLoseLastCopy(HitOf(damage))) continue;
+    if (!shared_.fault_model.Allows(RiskOf(damage))) continue;
     Apply(id, damage, planned.scrub_after_ns);
     return;
   }

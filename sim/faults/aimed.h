@@ -2,7 +2,7 @@
 //
 // Model: a fault hits the node that took the step, the receiver of its message, the leader or the protocol's subject, and
 //   sometimes another node or all. It is injected and recorded as a schedule entry, so a resolved scenario needs no `aim`.
-// Invariants: damage stays within the budget of random faults. Any number of nodes may be down.
+// Invariants: only the fault model limits damage. Any number of nodes may be down.
 #pragma once
 #include <vector>
 
@@ -39,9 +39,9 @@ class AimedFaults {
   Action DrawCommand(const Fault& fault) const;
   void InjectDamage(FaultId id, const PlannedDamage& planned);
   bool Apply(FaultId id, const Action& action, std::int64_t for_ns);
-  DataLoss::Hit HitOf(const DamageAction& damage) const;
+  risk::Damage RiskOf(const DamageAction& damage) const;
   bool Concerns(const Trigger& trigger, GroupId group) const;
-  bool IsWithinBudget(const Action& action, NodeId node) const;
+  bool IsWorthTrying(const Action& action, NodeId node) const;
 
   Shared& shared_;
   Machines& machines_;

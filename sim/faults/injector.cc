@@ -148,7 +148,11 @@ class Injector::Handlers {
   void End(const DiskFullAction&) { machine().EmptyDisk(fault_.id); }
   void Begin(const ReadErrorsAction& action) { disk().FailReads(until_, action.store); }
   void Begin(const WriteErrorsAction& action) { disk().FailWrites(until_, action.store); }
-  void Begin(const LyingSyncAction&) { disk().Lie(until_); }
+  bool Begin(const LyingSyncAction&) {
+    if (!shared_.fault_model.Admit(risk::LyingSync{})) return false;
+    disk().Lie(until_);
+    return true;
+  }
   bool Begin(const SyncErrorAction&) { return FailNext(disk().fail_next_sync); }
   bool Begin(const WriteErrorAction&) { return FailNext(disk().fail_next_write); }
   bool Begin(const MapErrorAction&) { return FailNext(disk().fail_next_map_write); }
@@ -169,7 +173,8 @@ class Injector::Handlers {
   }
   bool Begin(const ChangeMembersAction& action) {
     const std::optional<GroupId> group = clients_.GroupOf(action.name_space);
-    return group && AskToChange(machine(), *group, action);
+    return group && shared_.fault_model.Admit(risk::VoterChange{*group, action}) &&
+           AskToChange(machine(), *group, action);
   }
   bool Begin(const OperationAction& action) {
     const RunConfig& config = shared_.config;
@@ -279,7 +284,10 @@ bool Injector::Begin(ActiveFault& fault, const Action& action, std::int64_t for_
       return handlers.Begin(one);
     }
   };
-  if (!std::visit(begin, action)) return false;
+  const std::uint64_t withheld = shared_.fault_model.withheld();
+  const bool has_begun = std::visit(begin, action);
+  if (shared_.fault_model.withheld() != withheld) fault.no_effect = kWithheld;
+  if (!has_begun) return false;
   fault.parts.push_back({action, *node});
   return true;
 }

@@ -50,9 +50,15 @@ struct FaultOccurrence {
 
   bool MayHurt(NodeId id) const { return shared.budget.MayHurt(shared.EndpointOf(id)); }
   bool MayCrash(NodeId id) const { return At(id).serving() && MayHurt(id); }
-  bool MayDamage(const DataLoss::Hit& hit) const {
-    const auto max_states = static_cast<std::size_t>(config.budget.damaged_states);
-    return max_states >= shared.nodes || shared.data_loss.IsWithinBudget(hit, max_states);
+  // Whether budget.damaged_states has room for the state store of the source's node.
+  bool MayHitStates() const {
+    const auto is_hit = [this](const auto& one) {
+      return one->id() == node || one->disk().map.HoldsCorruption() || one->disk().FailsReads({}) ||
+             one->disk_faults().has_lost_states();
+    };
+    const std::int64_t minority = (std::ssize(FirstMembers(config)) - 1) / 2;
+    const std::int64_t max_hit = config.budget.damaged_states;
+    return std::ranges::count_if(machines, is_hit) <= (max_hit == 0 ? minority : max_hit);
   }
   Machine& At(NodeId id) const { return *machines[shared.EndpointOf(id)]; }
   std::int64_t Setting(const PerEntity& setting) const { return setting.At(NodeKey(node)); }
@@ -80,7 +86,7 @@ Loss DrawLoss(FaultOccurrence& at, NodeId node) {
   static constexpr Loss kLosses[] = {Loss::kAll, Loss::kAll, Loss::kLog, Loss::kMap};
   const Endpoint endpoint = at.shared.EndpointOf(node);
   if (at.source.wipe.Chance(at.config.process.wipe_parts.At(NodeKey(node))) &&
-      at.shared.budget.MayWipe(endpoint) && at.shared.MayDamage(endpoint))
+      at.shared.budget.MayWipe(endpoint) && at.shared.fault_model.Allows(risk::DiskLoss{node}))
     return kLosses[at.source.wipe.Below(4)];
   const std::int64_t parts = at.config.process.old_image_parts.At(NodeKey(node));
   const bool restores = parts > 0 && at.source.old_image.Chance(parts);
@@ -131,7 +137,7 @@ void DrawFork(FaultOccurrence& at) {
     cut.links.push_back(NameOfPeerLink(at.node, peer->id()));
     cut.links.push_back(NameOfPeerLink(peer->id(), at.node));
   }
-  DrawCrashOf(at, at.node, Loss::kOrigins);
+  DrawCrashOf(at, at.node, Loss::kImage);
   at.Inject(cut);
 }
 
@@ -162,8 +168,7 @@ void DrawSlowDisk(FaultOccurrence& at) {
 }
 
 void DrawReadErrors(FaultOccurrence& at) {
-  const DataLoss::Hit hit{.node = at.node, .fails_reads = true};
-  DrawStore(at, at.DrawTargets(at.MayHurt(at.node) && at.MayDamage(hit)), ReadErrorsAction{});
+  DrawStore(at, at.DrawTargets(at.MayHurt(at.node) && at.MayHitStates()), ReadErrorsAction{});
 }
 
 void DrawWriteErrors(FaultOccurrence& at) {
@@ -173,10 +178,8 @@ void DrawWriteErrors(FaultOccurrence& at) {
 void DrawDamage(FaultOccurrence& at) {
   const StorePart store = at.detail.Below(3) == 0 ? StorePart::kMap : StorePart::kLog;
   const std::uint64_t salt = at.detail.Below(1'000'000);
-  DataLoss::Hit hit{at.node};
-  (store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
-      at.At(at.node).disk_faults().damage().KeysAt(store, salt);
-  if (at.MayDamage(hit)) at.Inject(DamageAction{at.node, store, static_cast<std::int64_t>(salt)});
+  if (store == StorePart::kLog || at.MayHitStates())
+    at.Inject(DamageAction{at.node, store, static_cast<std::int64_t>(salt)});
 }
 
 void DrawClockStep(FaultOccurrence& at) {

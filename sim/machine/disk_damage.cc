@@ -100,17 +100,9 @@ DiskDamage::Findings DiskDamage::ScrubStep() {
   return found;
 }
 
-bool DiskDamage::Remains(absl::FunctionRef<bool(GroupId)> includes) const {
-  const auto in_log = [&](const std::string& key) {
-    const std::optional<LogKey> row = ParseLogKey(key);
-    return !row || row->tag < LogTag::kEntry || includes(row->group);
-  };
-  const auto in_map = [&](const std::string& key) {
-    return includes(ParseMapSpace(key).value_or(MapSpace{kSystemGroup, {}}).group);
-  };
+bool DiskDamage::Remains() const {
   const SegmentBackend* const segments = disk_.segments();
-  return std::ranges::any_of(disk_.log.corrupt_keys(), in_log) ||
-         std::ranges::any_of(disk_.map.corrupt_keys(), in_map) ||
+  return !disk_.log.corrupt_keys().empty() || !disk_.map.corrupt_keys().empty() ||
          (segments != nullptr && segments->has_damaged_files());
 }
 

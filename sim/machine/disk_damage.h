@@ -40,8 +40,8 @@ class DiskDamage {
   // Requires: a process runs.
   Findings ScrubStep();
 
-  // Whether some file, or a row of one of these namespaces, is still damaged.
-  bool Remains(absl::FunctionRef<bool(GroupId)> includes) const;
+  // Whether some file, or a row, is still damaged.
+  bool Remains() const;
   bool IsInState(GroupId group) const;
   std::set<std::string> BadLogKeys() const;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
 #include "storage/keys.h"
@@ -40,22 +41,28 @@ bool DiskFaults::Corrupt(StorePart store, std::int64_t nth) {
     chosen = &key;
     if (nth-- == 0) break;
   }
-  if (chosen == nullptr || kv.corrupt_keys().contains(*chosen)) return false;
-  shared_.data_loss.Judge(id_, "disk.corrupt_row", [&] {
-    kv.CorruptRow(*chosen, Mix(NameKey(*chosen)));
-    shared_.budget.Set(endpoint_, Hurt::kDamaged);
-  });
+  if (chosen == nullptr || kv.corrupt_keys().contains(*chosen) ||
+      !shared_.fault_model.Admit(risk::DiskLoss{id_}))
+    return false;
+  kv.CorruptRow(*chosen, Mix(NameKey(*chosen)));
+  disk_.NoteCorruptStates();
+  shared_.budget.Set(endpoint_, Hurt::kDamaged);
   shared_.injected.Add("disk.corrupt_row");
-  LogDamage("disk.corrupt_row");
   shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   return true;
 }
 
+risk::Damage DiskFaults::RiskOf(StorePart store, std::uint64_t salt) const {
+  if (store == StorePart::kMap) return {.node = id_, .map_keys = damage_.KeysAt(store, salt)};
+  return {.node = id_,
+          .log_keys = damage_.KeysAt(store, salt),
+          .hits_files = disk_.segments() != nullptr};
+}
+
 bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* replica) {
-  bool has_hit = false;
-  if (!is_fatal_)
-    shared_.data_loss.Judge(id_, "disk.damage", [&] { has_hit = damage_.Strike(store, salt); });
-  if (!has_hit) return false;
+  if (is_fatal_ || !shared_.fault_model.Admit(RiskOf(store, salt)) || !damage_.Strike(store, salt))
+    return false;
+  disk_.NoteCorruptStates();
   shared_.has_repairable_damage = true;
   shared_.Watch([&](Invariants& watch) {
     watch.eras().OnMapLost(id_);
@@ -69,30 +76,29 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
   return true;
 }
 
-void DiskFaults::Lose(Loss loss) {
-  if (loss == Loss::kNothing) return;
+bool DiskFaults::Lose(Loss loss) {
   if (RestoresImage(loss)) return RestoreWholeDisk();
-  if (loss == Loss::kOrigins) return RestoreOnlyOrigins();
-  if (loss == Loss::kRow || loss == Loss::kStrongRow) return Diverge(loss);
-  shared_.data_loss.Judge(id_, "process.wipe", [&] { LoseStores(loss); });
+  if (loss == Loss::kOrigins) {
+    RestoreOnlyOrigins();
+  } else if (loss == Loss::kRow || loss == Loss::kStrongRow) {
+    Diverge(loss);
+  } else if (loss != Loss::kNothing && shared_.fault_model.Admit(risk::DiskLoss{id_})) {
+    LoseStores(loss);
+  }
+  return false;
 }
 
 void DiskFaults::LoseStores(Loss loss) {
   const bool log = loss == Loss::kLog || loss == Loss::kAll;
   const bool map = loss != Loss::kLog;
-  for (const auto& row : disk_.map.rows()) {
-    if (const std::optional<MapSpace> space = ParseMapSpace(row.first))
-      shared_.data_loss.OnStateHit(id_, *space);
-  }
+  for (const auto& row : disk_.map.rows()) disk_.NoteHitState(row.first);
   if (log) disk_.ReplaceLog({});
   if (map) disk_.map.Replace(loss == Loss::kOldMap ? map_at_boot_ : KvImage());
   if (map) shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   lost_ = log || lost_ == Loss::kAll ? Loss::kAll : Loss::kMap;
   shared_.budget.Set(endpoint_, Hurt::kDamaged);
   shared_.budget.Set(endpoint_, Hurt::kWiped);
-  const char* fault = log && map ? "process.wipe" : log ? "process.wipe_log" : "process.wipe_map";
-  shared_.injected.Add(fault);
-  LogDamage(fault);
+  shared_.injected.Add(log && map ? "process.wipe" : log ? "process.wipe_log" : "process.wipe_map");
   TraceNode(shared_, id_, log && map ? "loses its disk" : log ? "loses its log" : "loses its map");
   shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
   if (log) shared_.Watch([&](Invariants& watch) { watch.OnWiped(id_); });
@@ -107,8 +113,13 @@ void DiskFaults::TakeImage(const Replica* replica) {
   std::vector<std::string> bad_map_keys = damage_.UndoIn(stores.map);
   const bool needs_repair = !bad_log_keys.empty() || !bad_map_keys.empty() ||
                             disk_.HoldsCorruption() || NeedsRepair(replica);
+  std::map<GroupId, Index> applied;
+  if (replica != nullptr) {
+    for (const auto& [group, raft] : replica->groups()) applied[group] = raft.applied();
+  }
   image_ = {.stores = std::move(stores),
             .lives = lives_.content(),
+            .applied = std::move(applied),
             .is_intact = HasLostOnly(Loss::kNothing) && (IsIntact() || !Is(Hurt::kDamaged)) &&
                          !disk_.has_lied() && !shared_.invariants.has_any_diverged() &&
                          std::ranges::none_of(shared_.members.groups(), is_spoiled),
@@ -123,43 +134,56 @@ bool DiskFaults::MayRestore() const {
   return image_ && HasLostOnly(Loss::kNothing) && !Is(Hurt::kDamaged);
 }
 
-void DiskFaults::RestoreWholeDisk() {
-  if (!MayRestore()) return;
+risk::Rollback DiskFaults::RiskOfRollback() const {
+  return {id_, image_->applied,
+          image_->is_intact && image_->stores.log.contains(StoreKey(LogTag::kPastBoots))};
+}
+
+bool DiskFaults::RestoreWholeDisk() {
+  if (!MayRestore()) return false;
+  const risk::Rollback rollback = RiskOfRollback();
+  const bool loses_writes = disk_.log.rows() != image_->stores.log;
+  if (loses_writes && !shared_.fault_model.Admit(rollback)) return false;
   shared_.injected.Add("process.old_image");
   TraceNode(shared_, id_, "is restored from an old disk image");
   shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kImage));
-  if (disk_.log.rows() == image_->stores.log) return;
+  if (!loses_writes) return true;
   if (image_->is_intact && image_->needs_repair) {
     Mark(shared_, "old_disk.copy_needs_repair");
     shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   }
-  const auto restore = [this] {
-    JudgeRestore(shared_, identity_, *image_, {disk_.log.rows(), disk_.map.rows()});
-    disk_.ReplaceLog(image_->stores.log);
-    disk_.map.Replace(image_->stores.map);
-    damage_.StrikeRows(disk_.log, image_->bad_log_keys, 0);
-    damage_.StrikeRows(disk_.map, image_->bad_map_keys, 0);
-  };
-  // It can take the last intact copy of an entry.
-  shared_.has_repairable_damage ? shared_.data_loss.Judge(id_, "process.old_image", restore)
-                                : restore();
+  // No node can recover from any other copy, so the checks are not told of it, and report what it breaks.
+  if (rollback.is_copy_usable) {
+    Mark(shared_, "old_disk.restored");
+    shared_.Watch([&](Invariants& watch) {
+      ForgetOrigins(shared_, identity_, image_->stores, {disk_.log.rows(), disk_.map.rows()});
+      watch.OnDiskRestored(id_);
+    });
+  }
+  disk_.ReplaceLog(image_->stores.log);
+  disk_.map.Replace(image_->stores.map);
+  damage_.StrikeRows(disk_.log, image_->bad_log_keys, 0);
+  damage_.StrikeRows(disk_.map, image_->bad_map_keys, 0);
+  disk_.NoteCorruptStates();
   lives_.Reset(image_->lives);
   last_forgotten_boot_ = last_boot_;
   has_lost_synced_writes_ |= !image_->is_intact;
   shared_.budget.Set(endpoint_, Hurt::kRecovering);
+  return true;
 }
 
 void DiskFaults::RestoreOnlyOrigins() {
-  if (!MayRestore() || !image_->is_intact || image_->needs_repair) return;
-  const auto restore = [this] {
-    StoreImages disk{disk_.log.rows(), disk_.map.rows()};
-    if (!RestoreOrigins(shared_, identity_, image_->stores, disk)) return;
-    disk_.ReplaceLog(std::move(disk.log));
-    disk_.map.Replace(std::move(disk.map));
-    TraceNode(shared_, id_, "has the origin logs of an old disk image");
-    shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kOrigins));
-  };
-  shared_.has_repairable_damage ? shared_.data_loss.Judge(id_, "process.fork", restore) : restore();
+  if (!MayRestore() || image_->needs_repair) return;
+  risk::Rollback rollback = RiskOfRollback();
+  rollback.is_only_origins = true;
+  // Below cluster version 7, the node would fork its log and stop.
+  if (!rollback.is_copy_usable || !shared_.fault_model.Admit(rollback)) return;
+  StoreImages disk{disk_.log.rows(), disk_.map.rows()};
+  if (!RestoreOrigins(shared_, identity_, image_->stores, disk)) return;
+  disk_.ReplaceLog(std::move(disk.log));
+  disk_.map.Replace(std::move(disk.map));
+  TraceNode(shared_, id_, "has the origin logs of an old disk image");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kOrigins));
 }
 
 const Lives& DiskFaults::ReadLives() {
@@ -199,7 +223,6 @@ bool DiskFaults::HasRecovered(const Replica& replica) const {
 
 // As a bug or bad memory would: the store by itself stays consistent.
 void DiskFaults::Diverge(Loss loss) {
-  if (shared_.is_record_void()) return;  // nothing would tell whether a majority is left intact
   absl::StatusOr<MapStore> map = MapStore::Open(disk_.map, identity_);
   if (!map.ok()) return;
   const bool is_strong = loss == Loss::kStrongRow;
@@ -224,10 +247,7 @@ PersistSeq DiskFaults::Crash(const SimLog& log, const std::optional<Kept>& keep)
   const PersistSeq surviving = log.SeqOfBatch(disk_.log.durable());
   TraceNode(shared_, id_, "dies, write " + std::to_string(surviving.value()) + " survives");
   shared_.trace.FoldAll(id_.value(), surviving.value(), disk_.map.durable());
-  if (surviving < log.reported()) {
-    has_lost_synced_writes_ = true;
-    shared_.Grant(Exempt::kUnnoticedLoss, kEveryGroup, std::string(kOverBudget));
-  }
+  has_lost_synced_writes_ |= surviving < log.reported();
   return surviving;
 }
 
@@ -272,14 +292,17 @@ bool DiskFaults::MaybeCrashInRecovery(std::uint64_t boot) {
   return true;
 }
 
-// A crash can take the unflushed state that had the last copy of a damaged entry.
+// Recovery can take a damaged last record for a torn write. That is a rollback which no peer is sure to reveal, so inside the fault
+// model the node does not return: its disk counts as lost, which its damaged files have allowed for.
 void DiskFaults::CrashDisk(const Kept& kept) {
-  if (!shared_.has_repairable_damage) return disk_.Crash(kept);
-  shared_.data_loss.Judge(id_, "a crash", [&] { disk_.Crash(kept); });
+  disk_.Crash(kept);
+  disk_.NoteCorruptStates();
   if (disk_.segments() == nullptr || !disk_.segments()->has_lost_synced_writes()) return;
   has_lost_synced_writes_ = true;
-  shared_.Grant(Exempt::kDamagedLastRecord, kEveryGroup,
-                NodeName(id_) + " took a damaged last record for a torn write");
+  if (shared_.config.budget.over_budget) return;
+  TraceNode(shared_, id_, "has lost a synced record, and does not return");
+  MarkUnrepairable();
+  is_fatal_ = true;
 }
 
 bool DiskFaults::OnOpened(const absl::Status& status) {
@@ -321,13 +344,14 @@ bool DiskFaults::OnStopped(StopReason reason) {
   const bool may_be_damage = reason == StopReason::kDataLoss && damage_.has_struck();
   // Peers serve no repair to a node that was removed.
   if (may_be_damage &&
-      (IsOnlyVoter(shared_, id_) || !shared_.members.MayBeMember(kSystemGroup, id_)))
+      (IsOnlyVoter(shared_, id_) || !shared_.members.MayBeMember(kSystemGroup, id_) ||
+       (disk_.segments() != nullptr && shared_.fault_model.HasLostOnlyCopy(id_))))
     MarkUnrepairable();
-  const bool is_excused = Is(Hurt::kFailed) || Is(Hurt::kDamaged);
-  if (may_be_damage && !is_excused) {
-    shared_.edges.OnGaveUpRepair(id_, shared_.data_loss.MayStop());
+  const bool has_cause = Is(Hurt::kFailed) || Is(Hurt::kDamaged);
+  if (may_be_damage) {
+    shared_.edges.OnGaveUpRepair(id_, has_cause);
   } else {
-    shared_.edges.OnStopped(id_, is_excused, reason);
+    shared_.edges.OnStopped(id_, has_cause, reason);
   }
   // A write from before the healing can fail after it, and the core then counts on this node.
   const bool is_late_error = disk_.healed && reason == StopReason::kStorageFailed;
@@ -340,7 +364,7 @@ bool DiskFaults::OnStopped(StopReason reason) {
 void DiskFaults::OnTurn(const Replica& replica) {
   if (Is(Hurt::kRecovering) && HasRecovered(replica)) {
     shared_.budget.Clear(endpoint_, Hurt::kRecovering);
-    if (!shared_.is_record_void()) Mark(shared_, "old_disk.recovered");
+    Mark(shared_, "old_disk.recovered");
   }
   const auto replays = [](const auto& one) { return one.second.replays(); };
   if (lost_ != Loss::kMap || std::ranges::any_of(replica.groups(), replays)) return;
@@ -353,18 +377,7 @@ void DiskFaults::OnTurn(const Replica& replica) {
 void DiskFaults::ClearIfRepaired() {
   if (!Is(Hurt::kDamaged) || !IsIntact()) return;
   shared_.budget.Clear(endpoint_, Hurt::kDamaged);
-  LogDamage(kMended);
   TraceNode(shared_, id_, "holds no corrupt data any more");
-}
-
-void DiskFaults::MarkUnrepairable() {
-  shared_.data_loss.Judge(id_, "disk.damage",
-                          [&] { shared_.budget.Set(endpoint_, Hurt::kDamaged); });
-  LogDamage("disk.damage");
-}
-
-void DiskFaults::LogDamage(const char* fault) {
-  shared_.damage.push_back({id_, fault, shared_.verdicts.event(), shared_.now()});
 }
 
 bool DiskFaults::ReadsIntact() const {
@@ -373,15 +386,13 @@ bool DiskFaults::ReadsIntact() const {
 }
 
 bool DiskFaults::NeedsRepair(const Replica* replica) const {
-  const auto is_due = [this](GroupId group) { return !shared_.IsLeftOut(group); };
-  if (damage_.Remains(is_due) || disk_.FailsReads({})) return true;
+  if (damage_.Remains() || disk_.FailsReads({})) return true;
   if (replica == nullptr) return false;
-  const auto needs_state = [&](const auto& one) {
-    return is_due(one.first) &&
-           (one.second.needs_state() || one.second.state_fault() == StateFault::kLost);
+  const auto needs_state = [](const auto& one) {
+    return one.second.needs_state() || one.second.state_fault() == StateFault::kLost;
   };
   const auto repairs_log = [&](const auto& one) {
-    return is_due(one.first) && replica->log_repair().is_active(one.first);
+    return replica->log_repair().is_active(one.first);
   };
   return (replica->log_repair().is_active() &&
           std::ranges::any_of(replica->groups(), repairs_log)) ||
@@ -389,20 +400,39 @@ bool DiskFaults::NeedsRepair(const Replica* replica) const {
           std::ranges::any_of(replica->groups(), needs_state));
 }
 
-DataLoss::Disk DiskFaults::ReadDisk(const Replica* replica) const {
-  const auto may_discard = [this, replica](GroupId group) {
-    const Raft* const raft = replica == nullptr ? nullptr : replica->group(group);
-    if (raft == nullptr || disk_.FailsReads({})) return disk_.FailsReads({});
-    const bool was_hit =
-        shared_.data_loss.WasStateHit(id_, {group, raft->log().start().generation});
-    return raft->state_fault() != StateFault::kNone ||
-           (was_hit && (disk_.has_lasting_read_errors() || disk_.map.HoldsCorruption()));
-  };
-  return {.rows = {disk_.log.rows(), disk_.map.rows(), SeedOf(identity_), damage_.BadLogKeys(),
-                   disk_.map.corrupt_keys()},
-          .is_lost = Is(Hurt::kDamaged) && (lost_ != Loss::kMap || is_fatal_),
-          .has_lost_states = lost_ == Loss::kMap,
-          .may_discard = may_discard};
+DiskRows DiskFaults::Rows() const {
+  return {disk_.log.rows(), disk_.map.rows(), SeedOf(identity_), damage_.BadLogKeys(),
+          disk_.map.corrupt_keys()};
+}
+
+FaultModel::Disk DiskFaults::ReadDisk(const Replica* replica) const {
+  DiskRows rows = Rows();
+  for (const auto& [store, bad_keys] :
+       {std::pair(&disk_.log, &rows.bad_log_keys), std::pair(&disk_.map, &rows.bad_map_keys)}) {
+    if (!store->HoldsCorruption()) continue;
+    KvImage durable = store->DurableImage();
+    bad_keys->insert_range(damage_.UndoIn(durable));
+  }
+  const bool has_damaged_files =
+      disk_.segments() != nullptr && disk_.segments()->has_damaged_files();
+  return {.rows = std::move(rows),
+          .is_fragile = Is(Hurt::kDamaged) || is_fatal_ || has_damaged_files,
+          .is_lost = is_fatal_ || lost_ == Loss::kAll,
+          .is_running = replica != nullptr};
+}
+
+void DiskFaults::CheckStatesAreKept() const {
+  if (Is(Hurt::kDamaged)) return;
+  const DiskRows rows = Rows();
+  for (const GroupId group : shared_.members.groups()) {
+    if (group == kSystemGroup || !shared_.members.MayBeMember(group, id_)) continue;
+    const std::optional<DiskCopy> copy = ReadCopy(id_, rows, group);
+    const std::optional<std::string> gap = copy ? FindGapBeforeLogs(*copy) : std::nullopt;
+    shared_.verdicts.Expect(Check::kStateIsKept, !gap, [&] {
+      return absl::StrCat(NodeName(id_), " has ", *gap, " of group ", group.value(),
+                          " neither in its log nor in its state");
+    });
+  }
 }
 
 }  // namespace quorate::sim

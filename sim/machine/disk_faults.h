@@ -1,32 +1,51 @@
-// sim/machine/disk_faults.h — the faults that destroy or change a node's stored data, and what they excuse.
+// sim/machine/disk_faults.h — the faults that destroy or change a node's stored data.
 //
 // Model: remembers what a disk has lost, so that a refused store or a stop can be told from a bug. Faults that change no
 //   byte are in sim_disk.h.
 // Violations: BOOT-1 an intact store is refused; BOOT-2 a node stops though nothing failed; BOOT-3 it starts without its log;
-//   OLD-2 it takes a disk for old that has lost nothing.
+//   REPAIR-2 it gives up a repair; REPAIR-5 it drops a state too early; OLD-2 it takes a disk for old that has lost nothing.
 #pragma once
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "engine/replica.h"
+#include "net/peer/link.h"
 #include "sim/machine/disk_damage.h"
-#include "sim/machine/disk_image.h"
 #include "sim/machine/lives_file.h"
+#include "sim/machine/old_origins.h"
 #include "storage/recovery/recovery.h"
 
 namespace quorate::sim {
 
-// `replica` is nullptr while no process runs.
+// A copy of a node's whole disk.
+struct DiskImage {
+  StoreImages stores;
+  Lives lives;
+  std::map<GroupId, Index> applied;
+  // No fault had changed `stores`, or kept a sync from reaching them.
+  bool is_intact = false;
+  bool needs_repair = false;
+  // The rows that repairable damage had made unreadable. `stores` has their former bytes.
+  std::vector<std::string> bad_log_keys;
+  std::vector<std::string> bad_map_keys;
+};
+
+// Each fault asks the fault model first. `replica` is nullptr while no process runs.
 class DiskFaults {
  public:
   DiskFaults(Shared& shared, SimDisk& disk, const Identity& identity)
       : shared_(shared), disk_(disk), identity_(identity) {}
 
-  // These return false if there was nothing to hit.
+  // These return false if there was nothing to hit, or the fault was withheld.
   bool Corrupt(StorePart store, std::int64_t nth);
   bool Damage(StorePart store, std::uint64_t salt, const Replica* replica);
+  // What `Damage` would hit.
+  risk::Damage RiskOf(StorePart store, std::uint64_t salt) const;
   void TakeImage(const Replica* replica);
-  // Requires: no process runs.
-  void Lose(Loss loss);
+  // Returns whether the whole disk has gone back to its image. Requires: no process runs.
+  bool Lose(Loss loss);
   // Loses unsynced batches, except `keep`; without it the disk decides. Returns the last write of `log` that survives.
   PersistSeq Crash(const SimLog& log, const std::optional<Kept>& keep);
   // Returns whether the power has failed in the recovery of this boot, counted from 1.
@@ -48,9 +67,8 @@ class DiskFaults {
   void OnTurn(const Replica& replica);
 
   DiskDamage& damage() { return damage_; }
+  const Lives& lives() const { return lives_.content(); }
   bool has_image() const { return image_.has_value(); }
-  // Whether the loss of everything since the image would take effect.
-  bool MayRestore() const;
   bool was_restored() const { return last_forgotten_boot_ != BootNumber(); }
   // The node has found fatal damage, and will not run again.
   bool is_fatal() const { return is_fatal_; }
@@ -60,21 +78,26 @@ class DiskFaults {
   // Only the state store is lost, which the node can rebuild from a healthy quorum.
   bool CanRebuild() const { return HasLostOnly(Loss::kMap) && !disk_.HoldsCorruption(); }
   bool NeedsRepair(const Replica* replica) const;
-  DataLoss::Disk ReadDisk(const Replica* replica) const;
+  // The node has lost its state store, and may still run.
+  bool has_lost_states() const { return HasLostOnly(Loss::kMap); }
+  FaultModel::Disk ReadDisk(const Replica* replica) const;
+  void CheckStatesAreKept() const;
 
  private:
   bool HasLostOnly(Loss loss) const { return !is_fatal_ && lost_ == loss; }
   bool Is(Hurt how) const { return shared_.budget.Is(endpoint_, how); }
   void LoseStores(Loss loss);
-  void RestoreWholeDisk();
+  DiskRows Rows() const;
+  bool MayRestore() const;
+  risk::Rollback RiskOfRollback() const;
+  bool RestoreWholeDisk();
   void RestoreOnlyOrigins();
   bool HasRecovered(const Replica& replica) const;
   void Diverge(Loss loss);
   Kept KeptInCrash(const std::optional<Kept>& keep);
   void CrashDisk(const Kept& kept);
-  void MarkUnrepairable();
+  void MarkUnrepairable() { shared_.budget.Set(endpoint_, Hurt::kDamaged); }
   void ClearIfRepaired();
-  void LogDamage(const char* fault);
 
   Shared& shared_;
   SimDisk& disk_;

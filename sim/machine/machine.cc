@@ -28,7 +28,8 @@ Machine::Machine(Shared& shared, Wire& wire, Landmarks& landmarks, NodeId id)
                 Identity{.cluster = Mix(shared.config.cluster.options.seed, NameKey("cluster")),
                          .node = id,
                          .incarnation = Incarnation(1)}} {
-  shared.data_loss.AddDisk(id, [this] { return disk_faults().ReadDisk(replica()); });
+  shared.fault_model.AddNode(
+      id, {[this] { return disk_faults().ReadDisk(replica()); }, [this] { SyncWatermarks(); }});
   const BudgetConfig& budget = shared.config.budget;
   const ScriptedNode node = SettingsOfNode(shared.config, shared.seed.value, id);
   clock() =
@@ -85,7 +86,7 @@ void Machine::Boot() {
   };
   std::optional<Stores> stores = open();
   if (stores && disk_faults().MaybeCrashInRecovery(boots())) {
-    const std::optional<Stores> again = open();
+    const std::optional<Stores> again = damaged() ? std::nullopt : open();
     if (!again) return;
     shared_.edges.OnRecoveredTwice(id_, stores->node.recovered, again->node.recovered);
     stores = Recover();
@@ -131,10 +132,18 @@ void Machine::LoseInCrash(Loss loss) {
 }
 
 void Machine::Lose(Loss loss) {
-  const bool resumes = loss == Loss::kMemory && memory_image_ && disk_faults().MayRestore();
-  disk_faults().Lose(loss);
+  const bool resumes = disk_faults().Lose(loss) && loss == Loss::kMemory && memory_image_;
   resumed_ = resumes ? std::make_unique<ResumedNode>(*memory_image_) : nullptr;
   if (resumed_) resumed_->Start();
+}
+
+// Twice, because a power failure may lose the last update of the file.
+void Machine::SyncWatermarks() {
+  if (!running()) return;
+  LinkTable links = process_->links();
+  const Lives lives = links.TakeLives(now().mono + Seconds(1)).value_or(disk_faults().lives());
+  disk_faults().StoreLives(lives);
+  disk_faults().StoreLives(lives);
 }
 
 void Machine::TakeImage() {

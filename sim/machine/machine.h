@@ -115,6 +115,7 @@ class Machine {
   void Run(const Call& call);
   void FinishCrash();
   void Lose(Loss loss);
+  void SyncWatermarks();
   void OnStopped();
   void OnFrame(std::uint32_t slot);
   void OnRequest(std::uint32_t slot);

@@ -267,11 +267,6 @@ void NodeProcess::MaybeCrashSoon(std::int64_t eighths) {
 
 void NodeProcess::Send(Outgoing outgoing) {
   breaker_.Pass();
-  // See Phases::LeaveOutLostGroups.
-  std::erase_if(outgoing.messages, [this](const PeerMessage& message) {
-    return std::holds_alternative<RepairReply>(message.message) &&
-           shared_.silenced_groups.contains(message.group);
-  });
   if (outgoing.messages.empty()) return;
   const LinkSession session = outgoing.session;
   std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
@@ -319,8 +314,8 @@ void NodeProcess::FinishTurn() {
   links_.SetCluster(replica.cluster_version(), replica.cluster_id());
   if (std::optional<Lives> lives = links_.TakeLives(now().mono))
     hardware_.disk_faults.StoreLives(*std::move(lives));
-  // A real node stops here. After a disk has forgotten something, the run continues to show the harm.
-  if (links_.is_disk_outdated() && !shared_.is_record_void())
+  // A real node stops here. Beyond the fault model, the run continues to show the harm.
+  if (links_.is_disk_outdated())
     shared_.edges.OnStopped(id_, /*failed=*/false, StopReason::kDataLoss);
   if (!is_linked_ && replica.MayLink()) {
     is_linked_ = true;

@@ -6,9 +6,7 @@
 
 #include "sim/check/copies.h"
 #include "sim/check/eras.h"
-#include "sim/check/eras_show.h"
 #include "sim/check/late_writes.h"
-#include "sim/scenario/text.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -40,27 +38,17 @@ void ReportRestore(Shared& shared, NodeId node, GroupId group, const std::option
     Mark(shared, "fork.node_restored");
     shared.has_restored_origins = true;
   }
-  const std::optional<OriginAt> lost = eras.FindNeededButLost(group);
-  if (!lost || shared.IsLeftOut(group)) return;
-  const std::string loss = Cat("no copy is left of ", Show(*lost), " of group ", group.value(),
-                               " since the restore of ", NodeName(node));
-  // A sole member may go on without the entry. Other namespaces wait for it.
-  if (shared.members.LoggedVoterSets(group) == std::vector<NodeSet>{{node}})
-    shared.Grant(Exempt::kMostDisksOld, kEveryGroup, loss);
-  shared.Grant(Exempt::kLastCopy, group, loss);
 }
 
 }  // namespace
 
 bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                     StoreImages& disk) {
-  // Below cluster version 7, the node would fork its log and stop.
-  if (!old.log.contains(StoreKey(LogTag::kPastBoots)) || shared.is_record_void()) return false;
   const NodeId node = identity.node;
   const std::uint32_t seed = SeedOf(identity);
   bool has_restored = false;
   for (const GroupId group : shared.members.groups()) {
-    if (group == kSystemGroup || shared.IsLeftOut(group) || shared.catalogue.IsGone(group) ||
+    if (group == kSystemGroup || shared.catalogue.IsGone(group) ||
         !shared.invariants.eras().HaveRestoresCaughtUp(node, group))
       continue;
     const std::optional<DiskCopy> then = ReadCopy(node, {old.log, old.map, seed}, group);
@@ -77,8 +65,10 @@ bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages&
     };
     if (std::ranges::any_of(now->origins.origins, is_fallback))
       Mark(shared, "fallback.log_restored");
-    ReportRestore(shared, node, group, then);
-    shared.invariants.OnOriginsRestored(node);
+    shared.Watch([&](Invariants& watch) {
+      ReportRestore(shared, node, group, then);
+      watch.OnOriginsRestored(node);
+    });
     has_restored = true;
   }
   return has_restored;
@@ -86,7 +76,6 @@ bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages&
 
 void ForgetOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                    const StoreImages& now) {
-  if (shared.is_record_void()) return;
   std::set<GroupId> groups;
   for (const StoreImages* const disk : {&old, &now}) {
     for (const auto& row : disk->log) {

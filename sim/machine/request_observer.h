@@ -52,7 +52,7 @@ class RequestObserver final : public ClientsPort {
       Demand& demand = demands_[pending.group];
       demand.sent_away_since = demand.sent_away_since.value_or(pending.since);
     }
-    if (!shared_.is_record_void())
+    if (shared_.has_ghost_state())
       shared_.catalogue.OnAnswer(id_, pending.group, pending.catalogue, outcome);
     if (pending.kind == RequestKind::kRead && outcome.kind == OutcomeKind::kDone &&
         !IsLeader(steps_.replica(), pending.group)) {

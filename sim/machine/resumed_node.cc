@@ -36,12 +36,11 @@ bool ResumedNode::Receive(Frame frame, const FrameLabel& label) {
     return true;
   }
   const DiskPoint& heard = label.receiver;
-  shared.verdicts.Expect(Check::kOldDiskIsNoticed,
-                         shared.is_record_void() || heard <= labels_.at(peer).sender, [&] {
-                           return Cat(NodeName(node), " links with ", NodeName(peer),
-                                      " after it was resumed; that peer has heard write ",
-                                      heard.write.value(), " of boot ", heard.boot.value());
-                         });
+  shared.verdicts.Expect(Check::kOldDiskIsNoticed, heard <= labels_.at(peer).sender, [&] {
+    return Cat(NodeName(node), " links with ", NodeName(peer),
+               " after it was resumed; that peer has heard write ", heard.write.value(),
+               " of boot ", heard.boot.value());
+  });
   return false;
 }
 

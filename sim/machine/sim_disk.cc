@@ -202,10 +202,18 @@ absl::Status SimDisk::ReadState(const MapSpace& space, Table table, std::string_
   if (shared_.now() - *first_failed_read_ >=
       kTimeoutsOfLastingError * options.election_timeout_max.ns) {
     has_lasting_read_errors_ = true;
-    shared_.data_loss.OnStateHit(node_, space);
+    hit_states_.insert(space);
     shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(node_); });
   }
   return Injected("injected: read failed");
+}
+
+void SimDisk::NoteHitState(std::string_view map_key) {
+  if (const std::optional<MapSpace> space = ParseMapSpace(map_key)) hit_states_.insert(*space);
+}
+
+void SimDisk::NoteCorruptStates() {
+  for (const std::string& key : map.corrupt_keys()) NoteHitState(key);
 }
 
 void SimDisk::ReadLog() {
@@ -288,7 +296,7 @@ bool SimDisk::SyncLies() {
   if (lies_until <= shared_.now()) {
     const NodeFates::Strike strike =
         fates_.Ask(NodeSite::kLyingSync, lying_sync_choice_, NowOf(lying_sync_));
-    if (healed || !strike.bits) return false;
+    if (healed || !strike.bits || !shared_.fault_model.Admit(risk::LyingSync{})) return false;
     fates_.Note(NodeSite::kLyingSync, strike.nth, 0);
   }
   Inject(shared_, node_, "disk.lying_sync");
@@ -327,25 +335,22 @@ void SimDisk::MaybeCorruptAtRest() {
   Spoil(strike, [&]() -> std::size_t { return kv.CorruptRow(key, *strike.bits) ? 1 : 0; });
 }
 
-bool SimDisk::MayStrike(const NodeFates::Strike& strike) const {
+bool SimDisk::MayStrike(const NodeFates::Strike& strike) {
   if (!strike.bits) return false;
   const std::size_t node = shared_.EndpointOf(node_);
-  return fates_.scripted() || (shared_.budget.MayDamage(node) && shared_.MayDamage(node));
+  return (fates_.scripted() || shared_.budget.MayDamage(node)) &&
+         shared_.fault_model.Admit(risk::DiskLoss{node_});
 }
 
 void SimDisk::Spoil(const NodeFates::Strike& strike,
                     absl::FunctionRef<std::size_t()> corrupt_rows) {
-  std::size_t rows = 0;
-  shared_.data_loss.Judge(node_, "disk.corrupt_row", [&] {
-    rows = corrupt_rows();
-    if (rows > 0) shared_.budget.Set(shared_.EndpointOf(node_), Hurt::kDamaged);
-  });
+  const std::size_t rows = corrupt_rows();
   if (rows == 0) return;
+  shared_.budget.Set(shared_.EndpointOf(node_), Hurt::kDamaged);
+  NoteCorruptStates();
   fates_.Note(NodeSite::kCorrupt, strike.nth, static_cast<std::int64_t>(*strike.bits));
   Inject(shared_, node_, "disk.corrupt_row", rows);
   shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(node_); });
-  shared_.damage.push_back(
-      Damage{node_, "disk.corrupt_row", shared_.verdicts.event(), shared_.now()});
 }
 
 bool SimDisk::FlushesItself() {

@@ -18,6 +18,7 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -135,6 +136,10 @@ class SimDisk {
   bool has_lasting_read_errors() const { return has_lasting_read_errors_; }
   void Lie(std::int64_t until) { lies_until = std::max(lies_until, until); }
   bool has_lied() const { return has_lied_; }
+  // The states that a fault has ever hit, so that their node may discard them.
+  const std::set<MapSpace>& hit_states() const { return hit_states_; }
+  void NoteHitState(std::string_view map_key);
+  void NoteCorruptStates();
 
   // How long something that takes `ns` on a good day takes now, or when it ends if nothing finishes before.
   std::int64_t EndOf(std::int64_t ns, std::optional<StorePart> store = {});
@@ -183,7 +188,7 @@ class SimDisk {
  private:
   bool Strikes(NodeSite site, Choice& choice, std::int64_t parts, const char* name);
   bool TakeOrder(bool& fail_next);
-  bool MayStrike(const NodeFates::Strike& strike) const;
+  bool MayStrike(const NodeFates::Strike& strike);
   // The chance of a fault that has `parts` by its configuration: none while it is quiet.
   std::int64_t NowOf(std::int64_t parts) const;
   void Spoil(const NodeFates::Strike& strike, absl::FunctionRef<std::size_t()> corrupt_rows);
@@ -204,6 +209,7 @@ class SimDisk {
   std::optional<std::int64_t> first_failed_read_;  // in this boot
   bool has_lasting_read_errors_ = false;
   bool has_lied_ = false;
+  std::set<MapSpace> hit_states_;
   std::int64_t log_stalled_until_ = 0;
   std::int64_t map_stalled_until_ = 0;
   std::uint64_t map_written_at_stall_ = 0;

@@ -171,11 +171,7 @@ void StepObserver::AfterStep(const Input& input) {
     shared_.lag.OnStep(replica, input, now, watch.eras());
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
-  if (const std::optional<std::string> missed = shared_.invariants.TakeMissedOldDisk())
-    shared_.Grant(Exempt::kUnheardCopy, kEveryGroup, std::string(kOverBudget) + ": " + *missed);
-  if (const auto lost = shared_.invariants.late_writes().TakeForgottenWrite();
-      lost && !shared_.verdicts.exemptions().Has(Exempt::kForgottenEra, kEveryGroup))
-    shared_.Grant(Exempt::kForgottenEra, kEveryGroup, *lost);
+  if (!shared_.has_ghost_state()) kept_data_.OnStep(replica, input);
   hardware_.landmarks.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
   for (const GroupId group : replica.touched()) {
@@ -246,8 +242,9 @@ void StepObserver::ReportDiscard(const Raft& raft) {
   if (!discarded_.insert(group).second) return;
   // While a snapshot is being switched in, two states are in use.
   const StateMachine* const former = host_.machine(group);
-  const bool was_hit = shared_.data_loss.WasStateHit(id_, {group, raft.log().start().generation}) ||
-                       (former != nullptr && shared_.data_loss.WasStateHit(id_, former->space()));
+  const std::set<MapSpace>& hit = hardware_.disk.hit_states();
+  const bool was_hit = hit.contains({group, raft.log().start().generation}) ||
+                       (former != nullptr && hit.contains(former->space()));
   shared_.edges.OnStateDiscarded(id_, group, was_hit);
 }
 
@@ -276,7 +273,7 @@ void StepObserver::ReportRecord(const LogRecord& record) {
   if (reset != nullptr && reset->start.entry == EntryId{})
     shared_.serial.OnGroupBorn(reset->group, Index(), reset->start.mode);
   const AppendEntries* append = std::get_if<AppendEntries>(&record);
-  if (append == nullptr || append->group != kSystemGroup || shared_.is_record_void()) return;
+  if (append == nullptr || append->group != kSystemGroup || !shared_.has_ghost_state()) return;
   shared_.catalogue.OnWritten(append->first, append->entries);
   Index at = append->first;
   for (const Entry& entry : append->entries) {
@@ -301,7 +298,7 @@ void StepObserver::ReportEra(GroupId group, const ModeState& mode) {
 // The catalogue is applied inside the step.
 void StepObserver::ReportCatalogue() {
   const Index applied = AppliedOfCatalogue();
-  if (shared_.is_record_void()) return;
+  if (!shared_.has_ghost_state()) return;
   if (applied == catalogue_applied_) return;
   catalogue_applied_ = applied;
   const RunGuard guard(shared_.unheard);

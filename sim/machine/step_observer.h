@@ -8,6 +8,7 @@
 
 #include "engine/host.h"
 #include "sim/check/expiry.h"
+#include "sim/check/kept_data.h"
 #include "sim/machine/hardware.h"
 
 namespace quorate::sim {
@@ -50,6 +51,7 @@ class StepObserver {
   const Host& host_;
   Shared& shared_ = hardware_.shared;
   const NodeId id_ = hardware_.identity.node;
+  KeptDataCheck kept_data_{shared_.verdicts};
   // As last reported:
   std::map<GroupId, EntryId> applied_;
   Index catalogue_applied_;

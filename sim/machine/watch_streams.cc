@@ -139,7 +139,7 @@ void WatchStreams::Iterate(MonoTime now, const std::vector<service::StreamId>& r
 }
 
 WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
-  const bool is_checked = !shared_.is_record_void();
+  const bool is_checked = shared_.has_ghost_state();
   const ReferenceModel* const model = is_checked ? shared_.serial.model(stream.group) : nullptr;
   return {shared_.verdicts, model == nullptr ? nullptr : &model->history(),
           absl::StrCat(ClientName(stream.reader->client), " at ", NodeName(node_), " g",

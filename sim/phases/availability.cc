@@ -42,7 +42,7 @@ AvailabilityMonitor::AvailabilityMonitor(Shared& shared, const Machines& machine
       bound_ns_(SoundBoundsOf(config).span_ns + 3 * options_.election_timeout_max.ns) {}
 
 void AvailabilityMonitor::OnLook(const Soundness& sound) {
-  if (shared_.is_record_void()) return;
+  if (!shared_.has_ghost_state()) return;
   TrueFor(whole_since_, sound.IsWhole());
   equal_disks_.OnLook(sound);
   hung_leaders_.OnLook(sound);
@@ -78,7 +78,6 @@ void AvailabilityMonitor::LookAtGroup(GroupId group, const Soundness& sound) {
   LookAtSlowLeader(group, sound);
   RecordTermStarts(group);
   LookAtNewLeader(group);
-  if (shared_.IsLeftOut(group)) return;
   // A quiesced group notices the silence of its leader only by the nodes' slower heartbeat.
   shared_.leases.OnLeaderSeen(group, LeaderOf(group) != nullptr, shared_.now(),
                               4 * options_.election_timeout_max.ns + ClusterClock::kNoticeEvery.ns);

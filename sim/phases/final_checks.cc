@@ -209,8 +209,7 @@ std::optional<std::string> FinalChecks::PollProbes() {
 
 std::optional<std::string> FinalChecks::FindAlarm() const {
   // Alarms name no namespace.
-  if (namespaces_.empty() || !std::ranges::all_of(namespaces_, &Namespace::is_whole) ||
-      shared_.IsLeftOut(kEveryGroup))
+  if (namespaces_.empty() || !std::ranges::all_of(namespaces_, &Namespace::is_whole))
     return std::nullopt;
   for (const Machine* const voter : namespaces_.front().voters) {
     // A node that was taken out of a single namespace may never learn of it.

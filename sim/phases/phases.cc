@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "sim/check/late_writes.h"
 #include "sim/machine/divergence.h"
+#include "sim/phases/silent_divergence.h"
 
 namespace quorate::sim {
 namespace {
@@ -116,14 +117,11 @@ bool Phases::InCore(NodeId node) const {
 
 void Phases::EnterHealing() {
   injector_.Freeze();
-  const bool is_revived =
-      shared_.MustServeAgain() && !shared_.has_repairable_damage && shared_.damage.empty();
-  if (shared_.is_record_void() && !is_revived) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (machine->space() != Space::kEnough || machine->headroom_bytes())
       machine->SetSpace(Space::kEnough);
   }
-  if (is_revived) return EnterRevival();
+  if (shared_.config.has_weaker_promise()) return EnterAftermath();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
         machine->disk_faults().ReadsIntact())
@@ -131,12 +129,16 @@ void Phases::EnterHealing() {
   }
   do {
     ChooseCore();
-    if (core_.empty()) return;
+    if (core_.empty()) {
+      shared_.verdicts.Report(Check::kLeaderInTime, "every node has lost its disk");
+      phase_ = Phase::kDone;
+      return;
+    }
     // A node that lost its map counts towards no quorum, but the core has to repair it.
     for (const std::unique_ptr<Machine>& machine : machines_) {
       // If its log is damaged too, it can still hold the entries that the others need.
-      const DataLoss::Disk disk = machine->disk_faults().ReadDisk(nullptr);
-      const bool is_copy = shared_.has_repairable_damage && disk.has_lost_states && !disk.is_lost;
+      const bool is_copy =
+          shared_.has_repairable_damage && machine->disk_faults().has_lost_states();
       if (is_copy || machine->disk_faults().CanRebuild()) core_.push_back(machine->id());
     }
     std::sort(core_.begin(), core_.end());
@@ -152,7 +154,7 @@ void Phases::EnterHealing() {
   EnterElect();
 }
 
-void Phases::EnterRevival() {
+void Phases::EnterAftermath() {
   for (const std::unique_ptr<Machine>& machine : machines_) {
     core_.push_back(machine->id());
     HealNode(*machine);
@@ -164,9 +166,20 @@ void Phases::EnterRevival() {
   deadline_ = waiting_since_ +
               kRepairRounds *
                   (bounds_.leader_ns + ConvergenceBound(bounds_, shared_.config, entries, chunks));
-  phase_ = Phase::kRevive;
-  revival_.emplace(machines_);
-  PollAgain(poll_ns_);
+  phase_ = Phase::kAftermath;
+  PollAgain(waiting_since_ - shared_.now() + bounds_.leader_ns);
+}
+
+bool Phases::LookAtAftermath() {
+  const std::optional<std::string> divergence = FindSilentDivergence(machines_);
+  ExpectBy(Check::kDivergenceRaisesAlarm, divergence, deadline_);
+  if (divergence && shared_.now() < deadline_) return false;
+  if (clients_.programs() == nullptr) return true;
+  if (serving_since_ == 0) {
+    serving_since_ = shared_.now();
+    clients_.Serve(bounds_.operation_ns);
+  }
+  return clients_.programs()->has_ended();
 }
 
 void Phases::EnterElect() {
@@ -203,34 +216,10 @@ std::int64_t Phases::DueAt(std::int64_t deadline) const {
   return max_wait_ns_ > 0 ? std::min(deadline, waiting_since_ + max_wait_ns_) : deadline;
 }
 
-// A node stops when its peers tell it that they have no copy either. So that the other namespaces can be checked, those
-// replies are lost from now on, and a restart makes the nodes forget the ones that they have.
-bool Phases::LeaveOutLostGroups() {
-  // The nodes can often recover a merged write from its rows, even if that is not sure. An entry may be decided once a voter
-  // has ended its recovery.
-  constexpr std::int64_t kTimeoutsForRecovery = 20;
-  const std::int64_t recovered_by =
-      waiting_since_ +
-      kTimeoutsForRecovery * shared_.config.cluster.options.election_timeout_max.ns;
-  bool waits = false;
-  for (const auto& [group, loss] : shared_.data_loss.Excuses()) {
-    if (shared_.IsLeftOut(group)) continue;
-    const bool may_pass =
-        loss.exemption == Exempt::kMergedWrite || loss.exemption == Exempt::kUndecidedEntry;
-    if (may_pass && shared_.now() < DueAt(recovered_by)) {
-      waits = true;
-    } else {
-      shared_.Grant(loss.exemption, group, loss.why);
-    }
-  }
-  bool has_left_out = false;
-  for (const GroupId group : shared_.members.groups()) {
-    if (shared_.has_repairable_damage && shared_.IsLeftOut(group))
-      has_left_out |= shared_.silenced_groups.insert(group).second;
-  }
-  if (!has_left_out) return waits;
-  for (const NodeId node : core_) StartAnew(At(node));
-  return waits;
+void Phases::CheckStatesAreKept() {
+  const auto was_hit = [](const auto& machine) { return !machine->disk().hit_states().empty(); };
+  if (std::ranges::none_of(machines_, was_hit)) return;
+  for (const auto& machine : machines_) machine->disk_faults().CheckStatesAreKept();
 }
 
 std::optional<std::string> Phases::MissingSeal() const {
@@ -301,11 +290,11 @@ void Phases::LookForSplitVotes() {
 }
 
 bool Phases::LookAtRepair() {
-  shared_.data_loss.CheckStatesAreKept();
-  const bool awaits_recovery = LeaveOutLostGroups();
+  CheckStatesAreKept();
   if (std::erase_if(core_, [this](NodeId node) { return At(node).damaged(); }) > 0) {
-    may_lose_quorum_ = true;
-    if (HoldLoggedQuorums(core_)) clients_.UseOnly(core_);
+    ExpectBy(Check::kRepairInTime,
+             core_.empty() ? std::optional("every node has stopped") : std::nullopt, 0);
+    if (!core_.empty()) clients_.UseOnly(core_);
     return false;
   }
   const bool scrubs = shared_.now() >= scrub_at_;
@@ -333,16 +322,6 @@ bool Phases::LookAtRepair() {
     missing = NodeName(node) + " has not repaired its damage";
     if (scrubs) machine.StartScrub();
   }
-  if (awaits_recovery) return false;
-  if (missing && shared_.now() >= DueAt(deadline_)) {
-    auto limits = shared_.data_loss.FindLimitsOfRebuild(shared_.catalogue.model().version());
-    std::erase_if(limits, [this](const auto& one) { return shared_.IsLeftOut(one.first); });
-    for (const auto& [group, loss] : limits) {
-      shared_.Grant(loss.exemption, group, loss.why);
-      shared_.silenced_groups.insert(group);
-    }
-    if (!limits.empty()) return false;
-  }
   ExpectBy(Check::kRepairInTime, missing, deadline_);
   if (missing) return false;
   if (std::ranges::any_of(core_,
@@ -364,7 +343,7 @@ std::vector<GroupId> Phases::Groups() const {
     if (!At(node).serving()) continue;
     for (const auto& [group, raft] : At(node).replica()->groups()) {
       // Nobody waits for a group whose namespace was dropped: it goes where that is applied.
-      if (shared_.catalogue.IsGone(group) || shared_.IsLeftOut(group)) continue;
+      if (shared_.catalogue.IsGone(group)) continue;
       if (std::find(groups.begin(), groups.end(), group) == groups.end()) groups.push_back(group);
     }
   }
@@ -490,8 +469,7 @@ std::optional<std::string> Phases::MissingConvergence() const {
     const Configuration& members = leader.configuration();
     if (leader.configuration_index() > leader.commit() || (members.joint() && members.auto_leave))
       return name + " is in the midst of a change of members: " + quorate::Render(members);
-    // A change of members ends in the system group, once every namespace has made it.
-    if (AreMembersDue(members) && (group != kSystemGroup || !shared_.IsLeftOut(kEveryGroup)))
+    if (AreMembersDue(members))
       return name + " does not come to the members that are wanted: " + quorate::Render(members);
     for (const NodeId node : core_) {
       if (!members.IsMember(node)) continue;  // it may have been left behind
@@ -626,9 +604,8 @@ bool Phases::IsAtRest(const Machine& machine) const {
          std::none_of(groups.begin(), groups.end(), [&](const auto& one) {
            const auto& [group, raft] = one;
            // Nobody goes on sending a state to who was put out meanwhile.
-           const bool is_coming = raft.incoming().has_value() &&
-                                  shared_.members.MayBeMember(group, machine.id()) &&
-                                  !shared_.IsLeftOut(group);
+           const bool is_coming =
+               raft.incoming().has_value() && shared_.members.MayBeMember(group, machine.id());
            // Nor is who was put out of the cluster told what became of a namespace.
            return shared_.catalogue.IsGone(group)
                       ? shared_.members.IsSureMember(kSystemGroup, machine.id())
@@ -731,19 +708,6 @@ bool Phases::AwaitsLeasesOrTrims() {
 }
 
 void Phases::Look() {
-  // A disk has forgotten something: nothing is due any more, now or ever.
-  if (shared_.is_record_void() && phase_ != Phase::kChaos && phase_ != Phase::kRevive)
-    return Finish();
-  if (may_lose_quorum_ && phase_ != Phase::kDone) {
-    const bool has_grown = !HoldQuorums(core_, &Members::LoggedVoterSets) && AdmitRepairedNodes();
-    if (has_grown && phase_ != Phase::kFinal) {
-      clients_.Hold(core_);
-      phase_ = Phase::kChaos;  // so that the repair is checked again
-      return EnterElect();
-    }
-    if (!HoldLoggedQuorums(core_)) return GiveUp(core_);
-    if (GiveUpRecovery(core_)) return;
-  }
   const bool late = shared_.now() >= deadline_;
   if (phase_ == Phase::kServe || phase_ == Phase::kSettle) LookForSplitVotes();
   switch (phase_) {
@@ -798,13 +762,16 @@ void Phases::Look() {
       if (final_checks_ && !final_checks_->Poll()) return PollAgain(poll_ns_ / 2);
       phase_ = Phase::kDone;
       return;
-    case Phase::kRevive: {
-      const std::optional<std::string> missing = revival_->Poll();
-      ExpectBy(Check::kOldClusterServes, missing, deadline_);
-      if (!missing) Mark(shared_, "old_disk.cluster_served_again");
-      if (!missing || late) return Finish();
-      break;
-    }
+    case Phase::kAftermath:
+      if (!LookAtAftermath()) break;
+      if (std::ranges::any_of(
+              core_, [this](NodeId node) { return At(node).disk_faults().was_restored(); }) &&
+          std::ranges::all_of(Groups(),
+                              [this](GroupId group) { return LeaderOf(group) != nullptr; }))
+        Mark(shared_, "old_disk.cluster_served_again");
+      ScanContents();
+      phase_ = Phase::kDone;
+      return;
     case Phase::kDone:
       return;
   }
@@ -816,7 +783,7 @@ std::map<GroupId, Term> Phases::CoreTerms() const {
   for (const NodeId node : core_) {
     if (!At(node).serving()) continue;
     for (const auto& [group, raft] : At(node).replica()->groups()) {
-      if (shared_.members.MayBeMember(group, node) && !shared_.IsLeftOut(group))
+      if (shared_.members.MayBeMember(group, node))
         terms[group] = std::max(terms[group], raft.term());
     }
   }
@@ -840,7 +807,7 @@ void Phases::LookAtChaos() {
                   return machine->Leads(kDefaultNamespace);
                 });
   meter_.Measure(machines_);
-  if (shared_.has_repairable_damage) shared_.data_loss.CheckStatesAreKept();
+  if (shared_.has_repairable_damage) CheckStatesAreKept();
   LookAtCalm();
   if (shared_.nodes <= StandstillWatch::kMostNodes) {
     const Soundness sound = TakeSoundness();

@@ -20,14 +20,12 @@
 //   (q and n are those of each group; whoever does not vote in a group can never lead it.)
 // Members of a group are owed what is said here, listeners too: whoever was put out may be left behind, serves nobody,
 //   and must do no harm. A joint state that waits for an order to be left is no reason to wait.
-// Once the checkers' record is void (sim/check/exemptions.h) nothing is healed and nothing is due, except that a cluster with old
-//   disks has to serve again (revival.h, OLD-7). A recovering node completes no majority of the core, and has to recover (OLD-6).
+// Under the weaker promise no progress is due: all nodes are healed, get some time, and must not differ silently (KEEP-3).
+// A recovering node completes no majority of the core, and has to recover (OLD-6).
 // Violations: LIVE-1 no leader in time · LIVE-3 the core does not become equal in time · LIVE-4 nothing is
 //   done though somebody asks and all was well for long enough, or a quorum stands still that is well · LIVE-7 a switch does not end · I-19 it goes in circles · SCAN-1 a state's digest is not that of its content ·
 //   SCAN-2 a state is not what the committed log makes · SCAN-3 a store holds what nothing points to. (LIVE-2: clients.h.)
-// Excused: only if a quorum is damaged for good; the certificate is in `sim/check/excuse.h`, and EXCUSE-1 if it
-//   does not hold. A namespace of which a fault has destroyed a last copy is left out (data_loss.h). After damage the core is every
-//   node that can run, since any of them may hold the last copy, and its first duty is to repair itself (REPAIR-1).
+// After damage the core is every node that can run, and its first duty is to repair itself (REPAIR-1).
 // Units: virtual nanoseconds. Errors: none.
 #pragma once
 #include <cstdint>
@@ -44,7 +42,6 @@
 #include "sim/phases/availability.h"
 #include "sim/phases/final_checks.h"
 #include "sim/phases/resource_meter.h"
-#include "sim/phases/revival.h"
 #include "sim/phases/serving.h"
 #include "sim/shared/liveness.h"
 #include "sim/shared/shared.h"
@@ -63,8 +60,6 @@ class Phases {
   // An event of kind kPhase.
   void OnEvent(const Event& event);
   bool done() const { return phase_ == Phase::kDone; }
-  // What is missing, if the run cannot be judged.
-  const std::optional<Excuse>& excuse() const { return excuse_; }
   const std::vector<NodeId>& core() const { return core_; }
   bool is_in_chaos() const { return phase_ == Phase::kChaos; }
   // Whether the namespace "default" was seen with a leader before the healing.
@@ -82,36 +77,29 @@ class Phases {
     kServe,
     kSettle,
     kFinal,
-    kRevive,
+    kAftermath,  // of a run under the weaker promise
     kDone
   };
 
   void HealAt(std::int64_t at);
   void EnterHealing();
   void EnterElect();
-  void EnterRevival();
+  void EnterAftermath();
+  // Returns whether the phase is over.
+  bool LookAtAftermath();
   void ExpectBy(Check check, const std::optional<std::string>& missing, std::int64_t deadline);
   // Returns whether the phase is over.
   bool LookAtRepair();
   std::int64_t DueAt(std::int64_t deadline) const;
-  // Returns whether a namespace that would be left out still gets time.
-  bool LeaveOutLostGroups();
+  void CheckStatesAreKept();
   std::optional<std::string> MissingSeal() const;
   std::optional<std::string> MissingRecovery() const;
   bool IsRecovering(NodeId node) const;
-  // Whether the nodes are a quorum of each of these voter sets, in every group: a majority without the recovering ones, or all.
-  bool HoldQuorums(const std::vector<NodeId>& nodes,
-                   decltype(&Members::VoterSets) sets = &Members::VoterSets) const;
-  // Ends the run if the nodes are a majority, but cannot complete a recovery.
-  bool GiveUpRecovery(const std::vector<NodeId>& able);
+  // Whether the nodes are a quorum of every set of voters, in every group: a majority without the recovering ones, or all.
+  bool HoldQuorums(const std::vector<NodeId>& nodes) const;
   void LookForSplitVotes();
   std::optional<std::string> MissingReadiness();
   void ChooseCore();
-  // Whether the nodes are a quorum of every configuration that some log has held, and that may be in force.
-  bool HoldLoggedQuorums(const std::vector<NodeId>& nodes) const;
-  bool AdmitRepairedNodes();
-  // A quorum of some group is damaged for good: says so, and has it verified.
-  void GiveUp(const std::vector<NodeId>& able);
   void StartAnew(Machine& machine);
   void HealNode(Machine& machine);
   void HealLinks();
@@ -178,7 +166,6 @@ class Phases {
   LivenessBounds bounds_;
   Phase phase_ = Phase::kChaos;
   std::vector<NodeId> core_;
-  bool may_lose_quorum_ = false;  // if a change of members goes on that needs a lost node
   bool had_leader_ = false;
   std::int64_t deadline_ = 0;
   std::int64_t busy_until_ = 0;  // what disks of the core and of leaders had begun before
@@ -188,7 +175,6 @@ class Phases {
   std::int64_t serving_since_ = 0;
   std::map<GroupId, Term> terms_;  // as the serve phase began
   std::int64_t poll_ns_ = 0;
-  std::optional<Excuse> excuse_;
   std::map<GroupId, Term> led_terms_;  // at the last look that found a leader
   std::int64_t scrub_at_ = 0;
   CalmWatch calm_;
@@ -204,7 +190,6 @@ class Phases {
   Choice core_choice_;
   std::size_t cores_tried_ = 0;  // of those that are written
   std::optional<FinalChecks> final_checks_;
-  std::optional<Revival> revival_;
   Counters scenario_marks_;
 };
 

@@ -12,25 +12,6 @@ bool NamesLink(const std::vector<LinkName>& links, const LinkName& link) {
   return std::find(links.begin(), links.end(), link) != links.end();
 }
 
-// Whether a scenario says anywhere that a disk is to lose or spoil what it holds.
-bool DamageIsConfigured(const RunConfig& config) {
-  if (config.aim.is_on()) return true;
-  if (!config.process.wipe_parts.AlwaysZero() || !config.disk.corrupt_row_parts.AlwaysZero())
-    return true;
-  const bool scheduled =
-      std::any_of(config.schedule.begin(), config.schedule.end(), [](const ScheduleEntry& entry) {
-        const CrashAction* crash = std::get_if<CrashAction>(&entry.action);
-        return std::holds_alternative<WipeAction>(entry.action) ||
-               std::holds_alternative<CorruptAction>(entry.action) ||
-               (crash != nullptr && crash->lose != Loss::kNothing && crash->lose != Loss::kRow &&
-                crash->lose != Loss::kStrongRow);
-      });
-  if (scheduled || !config.script) return scheduled;
-  const std::vector<NodeDeviation>& lines = config.script->node_deviations;
-  return std::any_of(lines.begin(), lines.end(),
-                     [](const NodeDeviation& line) { return line.site == NodeSite::kCorrupt; });
-}
-
 // A run without a script has already traced the node, with the name of its random choice.
 void TraceOutsider(Shared& shared, const ScriptedOutsider& place) {
   const char* const how = place.dead ? "dead" : place.cut.empty() ? "lossy" : "partitioned";
@@ -43,33 +24,18 @@ void TraceOutsider(Shared& shared, const ScriptedOutsider& place) {
 
 }  // namespace
 
-bool Phases::HoldLoggedQuorums(const std::vector<NodeId>& nodes) const {
-  return shared_.members.Suffice([&](NodeId node) { return std::ranges::count(nodes, node) > 0; },
-                                 &Members::LoggedVoterSets);
-}
-
 bool Phases::IsRecovering(NodeId node) const {
   return shared_.budget.Is(shared_.EndpointOf(node), Hurt::kRecovering);
 }
 
-bool Phases::HoldQuorums(const std::vector<NodeId>& nodes,
-                         decltype(&Members::VoterSets) sets) const {
+bool Phases::HoldQuorums(const std::vector<NodeId>& nodes) const {
   const auto is_there = [&](NodeId node) { return std::ranges::count(nodes, node) > 0; };
   const auto counts = [&](NodeId node) { return is_there(node) && !IsRecovering(node); };
   return std::ranges::all_of(shared_.members.groups(), [&](GroupId group) {
-    return std::ranges::all_of((shared_.members.*sets)(group), [&](const NodeSet& voters) {
+    return std::ranges::all_of(shared_.members.VoterSets(group), [&](const NodeSet& voters) {
       return HasMajority(voters, counts) || std::ranges::all_of(voters, is_there);
     });
   });
-}
-
-bool Phases::GiveUpRecovery(const std::vector<NodeId>& able) {
-  if (HoldQuorums(able, &Members::LoggedVoterSets)) return false;
-  shared_.Grant(Exempt::kLostQuorum, kEveryGroup,
-                std::string(kOverBudget) + ": a recovery needs a voter that is lost for good");
-  ScanContents();
-  phase_ = Phase::kDone;
-  return true;
 }
 
 void Phases::ChooseCore() {
@@ -80,12 +46,10 @@ void Phases::ChooseCore() {
         machine->damaged() || shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged);
     if (!is_damaged) able.push_back(machine->id());
   }
-  if (!HoldLoggedQuorums(able)) return GiveUp(able);
-  if (GiveUpRecovery(able)) return;
-  may_lose_quorum_ = !HoldQuorums(able);
   // A repair may need any node's copy, and a program's check must see the eventual writes of every node.
   if (shared_.has_repairable_damage || shared_.has_restored_origins ||
-      shared_.invariants.has_any_diverged() || may_lose_quorum_ || shared_.config.has_programs()) {
+      shared_.invariants.has_any_diverged() || !HoldQuorums(able) ||
+      shared_.config.has_programs()) {
     core_ = std::move(able);
     return;
   }
@@ -124,72 +88,6 @@ std::vector<NodeId> Phases::ScriptedCore(const std::vector<NodeId>& able) {
     return std::find(able.begin(), able.end(), node) != able.end();
   });
   return can && HoldQuorums(core) ? core : able;
-}
-
-// A damaged node outside the core can repair itself before a change of members makes its vote necessary.
-bool Phases::AdmitRepairedNodes() {
-  const std::size_t before = core_.size();
-  for (const std::unique_ptr<Machine>& machine : machines_) {
-    if (InCore(machine->id()) || !machine->whole()) continue;
-    StartAnew(*machine);
-    HealNode(*machine);
-    if (!machine->damaged()) core_.push_back(machine->id());
-  }
-  if (core_.size() == before) return false;
-  std::ranges::sort(core_);
-  HealLinks();
-  return true;
-}
-
-void Phases::GiveUp(const std::vector<NodeId>& able) {
-  Excuse excuse;
-  ExcuseFacts facts{
-      .nodes = machines_.size(),
-      .damage_is_configured = DamageIsConfigured(shared_.config) || shared_.has_repairable_damage,
-      .event = shared_.verdicts.event(),
-      .now_ns = shared_.now(),
-      .voters = {}};
-  for (const GroupId group : shared_.members.groups()) {
-    for (const NodeSet& voters : shared_.members.LoggedVoterSets(group)) {
-      facts.voters.emplace_back(group, std::vector<NodeId>(voters.begin(), voters.end()));
-      const bool enough = HasMajority(voters, [&](NodeId node) {
-        return std::find(able.begin(), able.end(), node) != able.end();
-      });
-      // All groups of the first one that are short of the same voters.
-      if (enough || (!excuse.groups.empty() && excuse.voters != facts.voters.back().second))
-        continue;
-      excuse.groups.push_back(group);
-      excuse.voters = facts.voters.back().second;
-    }
-  }
-  excuse.quorum = excuse.voters.size() / 2 + 1;
-  for (const Damage& damage : shared_.damage) {
-    if (std::find(excuse.voters.begin(), excuse.voters.end(), damage.node) == excuse.voters.end())
-      continue;
-    const auto known = std::find_if(excuse.lost.begin(), excuse.lost.end(),
-                                    [&](const Damage& one) { return one.node == damage.node; });
-    if (damage.fault == kMended) {
-      if (known != excuse.lost.end()) excuse.lost.erase(known);
-    } else if (known == excuse.lost.end()) {
-      excuse.lost.push_back(damage);
-    }
-  }
-  const std::size_t few = excuse.voters.size() + 1 - excuse.quorum;
-  if (!excuse.voters.empty() && excuse.lost.size() >= few) {
-    excuse.since_event = excuse.lost[few - 1].event;
-    excuse.since_ns = excuse.lost[few - 1].at_ns;
-  }
-  for (const std::unique_ptr<Machine>& machine : machines_) {
-    if (machine->whole()) facts.whole.push_back(machine->id());
-  }
-  const std::optional<std::string> wrong = Refute(excuse, shared_.damage, facts);
-  shared_.verdicts.Expect(Check::kExcuse, !wrong, [&] {
-    return "the run is excused for a reason that does not hold: " + *wrong + ": " + Render(excuse);
-  });
-  shared_.Grant(shared_.data_loss.HasAllData() ? Exempt::kLostQuorum : Exempt::kLastCopy,
-                kEveryGroup, Render(excuse));
-  excuse_ = std::move(excuse);
-  phase_ = Phase::kDone;
 }
 
 // Its disk was damaged, and is not any more: a process that may have read, or may still hold, what was spoiled makes

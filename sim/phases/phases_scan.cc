@@ -53,8 +53,6 @@ bool Phases::IsWhole(GroupId group) const {
 }
 
 void Phases::Scan() {
-  if (shared_.is_record_void()) return ScanContents();
-  if (shared_.IsLeftOut(kEveryGroup) && !shared_.has_repairable_damage) ScanContents();
   for (const GroupId group : Groups()) {
     if (group == kSystemGroup) continue;
     for (const NodeId node : CoreMembers(group)) ScanMachine(At(node), group);
@@ -75,12 +73,11 @@ void Phases::LookAtStores(const Machine& machine) {
   // Nobody tells him what became of a namespace.
   if (!shared_.members.IsSureMember(kSystemGroup, machine.id())) return;
   const SimDisk& disk = machine.disk();
-  // No repair is due of a lost namespace, or at a node that has left one. That node keeps trying to build a later generation.
+  // No repair is due at a node that has left a namespace. That node keeps trying to build a later generation.
   KvImage map = disk.map.rows();
   for (const auto& one : groups) {
     const MapSpace state{one.first, one.second.log().start().generation};
-    const bool is_due =
-        !shared_.IsLeftOut(state.group) && shared_.members.IsSureMember(state.group, machine.id());
+    const bool is_due = shared_.members.IsSureMember(state.group, machine.id());
     if (is_due || one.second.state_fault() != StateFault::kLost) continue;
     erase_if(map, [&](const auto& row) {
       const MapSpace space = ParseMapSpace(row.first).value_or(state);
@@ -107,9 +104,7 @@ void Phases::ScanContents() {
       const absl::StatusOr<Digest> content = state->RecomputeDigest();
       if (!map.corrupt_keys().empty()) break;  // spoiled while it was read: nothing heals this disk
       // An image brings back the damage that it had when it was taken.
-      if (absl::IsDataLoss(content.status()) && shared_.has_repairable_damage &&
-          shared_.verdicts.exemptions().Has(Exempt::kUnnoticedLoss, kEveryGroup))
-        continue;
+      if (absl::IsDataLoss(content.status()) && machine->disk_faults().was_restored()) continue;
       shared_.edges.OnContentDigest(
           NodeName(machine->id()) + " group " + std::to_string(one.first.value()), content,
           state->digest());

@@ -77,7 +77,6 @@ void Phases::LookAtCalm() {
     }
   }
   for (auto& [group, sums] : groups) {
-    if (shared_.IsLeftOut(group)) continue;
     const Demand& demand = sums.demand;
     const std::uint64_t done = sums.moved + demand.writes_done;
     look.asked.push_back({group, CalmWatch::Kind::kWrites, done, demand.writes_since});
@@ -121,7 +120,7 @@ void Phases::LookAtSwitches(const Soundness& sound) {
     if (!machine->serving()) continue;
     for (const auto& [group, raft] : machine->replica()->groups()) {
       if (raft.mode().mode != Mode::kEventual || shared_.catalogue.IsGone(group) ||
-          shared_.IsLeftOut(group) || !shared_.members.IsSureMember(group, machine->id()))
+          !shared_.members.IsSureMember(group, machine->id()))
         continue;
       SwitchWatch::Place place{machine->id(), group, raft.mode()};
       place.waits = raft.incoming().has_value() || raft.needs_state();

@@ -36,9 +36,9 @@ bool HasPutAfter(const OriginLog& log, Stamp stamp) {
 }  // namespace
 
 void ServingMonitor::OnLook(const Soundness& sound) {
-  if (shared_.is_record_void()) return;
+  if (!shared_.has_ghost_state()) return;
   for (const GroupId group : shared_.members.groups()) {
-    if (group == kSystemGroup || shared_.IsLeftOut(group)) continue;
+    if (group == kSystemGroup) continue;
     for (const auto& machine : machines_) {
       LookAtBoot(*machine, group, sound);
       if (machine->serving() && machine->replica()->group(group) != nullptr)

@@ -23,7 +23,6 @@ void StuckReplicaMonitor::LookAtPair(GroupId group, const Machine& machine, cons
   const Raft* const theirs = source.replica()->group(group);
   if (theirs == nullptr || theirs->needs_state() || !theirs->configuration().IsMember(machine.id()))
     return;
-  if (shared_.IsLeftOut(group)) return;
   const Era* const era = machine.replica()->era(group);
   const Era* const their_era = source.replica()->era(group);
   // Entries from the future wait for their time, and so does a snapshot that contains them.

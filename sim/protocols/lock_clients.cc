@@ -133,7 +133,7 @@ void LockClients::OnResponse(const Call& call, const std::string& response) {
 }
 
 void LockClients::Verify() const {
-  if (shared_.is_record_void()) return;
+  if (!shared_.has_ghost_state()) return;
   if (const ReferenceModel* const model = shared_.serial.model(kDefaultNamespace))
     check_.Verify(model->history().now(), model->history().revisions());
 }

@@ -47,6 +47,6 @@ bool ProtocolClient::Expect(bool holds, absl::FunctionRef<std::string()> what) {
   });
 }
 
-bool ProtocolClient::is_in_step() const { return !has_failed_ && !node_.shared.is_record_void(); }
+bool ProtocolClient::is_in_step() const { return !has_failed_ && node_.shared.has_ghost_state(); }
 
 }  // namespace quorate::sim

@@ -422,8 +422,7 @@ struct ImageAction {
 struct OldImageAction {
   static constexpr ActionTraits kTraits{
       "old_image", "", FaultClass::kCrash, Ends::kAtRestart,
-      "Crashes a node, restores its disk from the last image, and restarts it after `for`. "
-      "Requires budget.over_budget."};
+      "Crashes a node, restores its disk from the last image, and restarts it after `for`."};
   NodeRef node;
   static void Fields(auto& self, auto&& field) { field("node", self.node, kRequired); }
   bool operator==(const OldImageAction&) const = default;

@@ -38,7 +38,7 @@ struct AimedStep {
   std::vector<std::string> commands = {};  // of aim_commands.h, in order
 };
 
-// Damage that starts a repair. Its place is chosen when it is due, so that some copy of everything is left.
+// Damage that starts a repair. Its place is chosen when it is due, among those that the fault model allows.
 struct PlannedDamage {
   std::int64_t at_ns;
   NodeId node;
@@ -61,7 +61,7 @@ struct Aim {
   std::vector<PlannedDamage> damage;
 };
 
-// The actions that are faults. Those that Raft cannot tolerate are included only if `aim.is_over_budget`.
+// The actions that are faults. Those that the fault model never allows are included only if `aim.is_over_budget`.
 std::vector<std::string> AimableFaults(const Aim& aim);
 // Sets `steps`, `faults` and `commands`.
 void ReadAim(const JsonInput& in, Aim& aim);

@@ -80,6 +80,12 @@ class AimGenerator {
     return static_cast<std::uint32_t>(value);
   }
 
+  static bool BeginsWithDataLoss(const std::string& step) {
+    const std::string_view protocol = ProtocolOf(step);
+    return protocol == "old_disk" || protocol == "fork_repair" || protocol == "rebuild" ||
+           protocol == "log_repair";
+  }
+
   void DrawCluster(const std::vector<std::string>& steps) {
     const bool needs_spare = std::ranges::any_of(steps, [this](const std::string& step) {
       return ProtocolOf(step) == "member_change" ||
@@ -87,6 +93,9 @@ class AimGenerator {
     });
     const std::uint32_t spares = Fix("cluster.spares", needs_spare ? 1 : 0);
     auto voters = dice_.Pick<std::uint32_t>({2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5});
+    // The fault model lets neither of two voters lose data.
+    if (!scenario_.aim.is_over_budget && std::ranges::any_of(steps, BeginsWithDataLoss))
+      voters = std::max(voters, 3U);
     // Among three voters, a majority without the recovering node is all the others.
     if (ProtocolOf(steps.front()) == "old_disk" && dice_.OneIn(4)) voters = 5;
     run_.nodes = Fix("cluster.nodes", std::min(voters + spares, 9U));

@@ -114,7 +114,8 @@ void RestoreWithoutLeader(AimedRunDraft& run) {
   RestartBriefly(run, run.subject, Loss::kImage);
 }
 
-// Copies of slightly different moments, which are put back together.
+// Copies of slightly different moments, which are put back together. Inside the fault model, each node has to notice its rollback
+// before the next one.
 void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
   const std::vector<NodeId> nodes = VotersFromSubject(run, count);
   for (const NodeId node : nodes) {
@@ -122,23 +123,26 @@ void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
     run.now_ns += run.timeout_ns / run.dice.LogBetween(1, 100);
   }
   run.now_ns += run.Timeouts(2, 4);
-  for (const NodeId node : nodes)
-    run.Do(CrashAction{.node = node, .lose = Loss::kImage},
-           run.timeout_ns / run.dice.LogBetween(1, 20));
+  for (const NodeId node : nodes) {
+    const std::int64_t down_ns = run.timeout_ns / run.dice.LogBetween(1, 20);
+    run.Do(CrashAction{.node = node, .lose = Loss::kImage}, down_ns);
+    if (!run.scenario.aim.is_over_budget)
+      run.now_ns += down_ns + run.timeout_ns / run.dice.LogBetween(2, 20);
+  }
 }
 
 }  // namespace
 
 std::int64_t StartOldDisk(AimedRunDraft& run) {
-  const bool is_first = run.scenario.aim.plan.empty();
-  if (is_first) run.now_ns += run.Timeouts(1, 2);
-  // Such a restore loses writes, so it would hide what earlier protocols have done.
-  const bool is_majority = is_first && run.dice.OneIn(12);
+  if (run.scenario.aim.plan.empty()) run.now_ns += run.Timeouts(1, 2);
+  // With a small limit, no rollback is inside the fault model. The default would be made small.
+  if (!run.scenario.aim.is_over_budget) run.settings.Set("cluster.options.max_past_boots", 63);
+  const bool is_majority = run.scenario.aim.is_over_budget && run.dice.OneIn(3);
   if (!is_majority && run.mode == Mode::kStrong && run.dice.OneIn(6)) run.Switch(Mode::kEventual);
   run.Do(TransferAction{run.name(), run.dice.OneIn(4) ? run.subject : run.VoterAfter(run.subject)});
   run.now_ns += run.timeout_ns / 2;
   run.is_in_any_group = run.step == "old_disk.end_ordered" || run.dice.OneIn(2);
-  if (is_majority || (run.voters >= 4 && run.dice.OneIn(6))) {
+  if (is_majority || (run.voters >= 5 && run.dice.OneIn(6))) {
     const std::uint32_t most = run.dice.OneIn(2) ? run.voters : run.voters / 2 + 1;
     RestoreSeveral(run, is_majority ? most : 2);
     return run.Timeouts(4);

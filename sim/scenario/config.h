@@ -198,6 +198,7 @@ struct BudgetConfig {
   std::int64_t down = 0;
   std::int64_t wiped = 0;           // of those, nodes whose disk was emptied
   std::int64_t damaged_states = 0;  // of one namespace; 0: a minority of its voters
+  bool over_budget = false;         // no fault is withheld (sim/shared/fault_model.h)
   bool enforce_clock_bound = false;
   std::int64_t clock_bound_ns =
       0;  // no wall clock is further from true time than this, if enforced
@@ -360,7 +361,7 @@ struct ProgramsConfig {
 
 struct CheckConfig {
   bool invariants = true;
-  bool all_after_data_loss = false;       // else see sim/check/exemptions.h
+  bool all_after_data_loss = false;       // of a run with `over_budget`
   std::vector<std::string> linearizable;  // names of namespaces; "*" = every one
   std::vector<std::string> converges;
   std::int64_t codec_parts = 0;   // of frames go through encode and decode
@@ -420,6 +421,8 @@ struct RunConfig {
   std::optional<Script> script;
 
   bool has_programs() const { return programs.clients > 0; }
+  // Whether only the checks that hold beyond the fault model apply.
+  bool has_weaker_promise() const { return budget.over_budget && !checks.all_after_data_loss; }
   // Writes that a node composes for programs or lock clients are in no client's history.
   bool has_unrecorded_writes() const { return has_programs(); }
 };

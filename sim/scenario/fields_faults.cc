@@ -238,15 +238,12 @@ void AddProcessFields(std::vector<Field>& fields) {
   AddEpisode(
       fields, "process.fork", [](RunConfig& c) -> Episode& { return c.process.fork; },
       R"(["1s","3s"])",
-      "A node restarts with the eventual namespaces of its last image, partitioned from most "
-      "peers");
+      "A node restarts with the disk of its last image, partitioned from most peers");
   Add(fields, "process.wipe", PerNodeOrLink{Into(Process, &ProcessConfig::wipe_parts)}, Chance("0"),
       "Share of crashes that wipe the node's disk, within budget.wiped. The node then refuses to "
       "start.");
   Add(fields, "process.old_image", PerNodeOrLink{Into(Process, &ProcessConfig::old_image_parts)},
-      Chance("0"),
-      "Share of crashes that restore the node's whole disk from its last image. Requires "
-      "budget.over_budget.");
+      Chance("0"), "Share of crashes that restore the node's whole disk from its last image.");
   Add(fields, "process.image_every", PerNodeOrLink{Into(Process, &ProcessConfig::image_mtbf_ns)},
       {Unit::kDuration, "\"1s\"", Milliseconds(1).ns, kHour},
       "Mean time between images of a node's disk, for process.old_image and process.fork.");
@@ -260,12 +257,12 @@ void AddProcessFields(std::vector<Field>& fields) {
           Number("\"none\"", 0, 9),
           "Maximum nodes that process.wipe may wipe; they count towards budget.down.");
   wiped.words = {{"none", 0}, {"minority", kMinority}, {"all", kAllNodes}};
-  Field& states = Add(fields, "budget.damaged_states",
-                      PerRun{[](RunConfig& c, std::int64_t v) { c.budget.damaged_states = v; }},
-                      Number("\"minority\"", 1, 9),
-                      "Maximum replicas of a namespace whose states disk.damage and "
-                      "disk.read_errors may hit at once. Unless that is every node, they also "
-                      "spare the log entries that the other replicas need.");
+  Field& states =
+      Add(fields, "budget.damaged_states",
+          PerRun{[](RunConfig& c, std::int64_t v) { c.budget.damaged_states = v; }},
+          Number("\"minority\"", 1, 9),
+          "Maximum nodes whose state stores disk.damage and disk.read_errors may hit at "
+          "once.");
   states.words = {{"minority", 0}, {"all", 9}};
   Field& bound = Add(fields, "budget.clock_bound",
                      PerRun{[](RunConfig& c, std::int64_t v) {
@@ -279,10 +276,11 @@ void AddProcessFields(std::vector<Field>& fields) {
                      "Maximum error of any wall clock (\"enforce\" = 500ms). Random faults stay "
                      "within it; fixed or scheduled ones that exceed it are refused.");
   bound.words = {{"none", 0}, {"enforce", Milliseconds(500).ns}};
-  Add(fields, "budget.over_budget", YesOrNo{[](RunConfig&, bool) {}}, {Unit::kWord, "false", 0, 0},
-      "Allows faults that Raft may not tolerate: wiping all nodes, old disk images and lying "
-      "syncs. "
-      "Once a disk loses durable data unnoticed, only the checks of single processes apply.");
+  Add(fields, "budget.over_budget",
+      YesOrNo{[](RunConfig& c, bool is_on) { c.budget.over_budget = is_on; }},
+      {Unit::kWord, "false", 0, 0},
+      "Goes beyond the fault model: no fault is withheld, and only the weaker promise is checked. "
+      "Lying syncs and wiping all nodes require it.");
 }
 
 }  // namespace quorate::sim

@@ -247,8 +247,8 @@ void AddCheckFields(std::vector<Field>& fields) {
   invariants.words = {{"all", 1}, {"none", 0}};
   Add(fields, "checks.after_data_loss", InOut(Checks, &CheckConfig::all_after_data_loss),
       {Unit::kWord, "\"local\"", 0, 1},
-      "Which checks apply once a disk has lost durable data: those of single processes, or all, "
-      "which Raft cannot pass.")
+      "Which checks apply with budget.over_budget: those of the weaker promise, or all, which no "
+      "store can pass.")
       .words = {{"local", 0}, {"all", 1}};
   AddSpecial(fields, "checks.linearizable", kNames,
              "The namespaces whose histories must be linearizable: a list of names, or \"all\" "

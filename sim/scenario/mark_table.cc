@@ -317,7 +317,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "a node accepted writes during a long partition that aborted a switch, and they spread "
        "afterwards"},
       {"old_disk.cluster_served_again",
-       "a cluster served again after old disks could have lost its writes"},
+       "beyond the fault model, every group had a leader again after a restore"},
       {"old_disk.copy_needs_repair", "a restored disk had damage"},
       {"old_disk.noticed", "a restored node recorded that its disk was old"},
       {"old_disk.noticed_after_restart",
@@ -325,7 +325,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"old_disk.of_earlier_boot", "a node was restored from a copy of an earlier boot"},
       {"old_disk.recovered", "a restored node ended its recovery in all groups"},
       {"old_disk.recovering_node_elected", "all voters elected a recovering node"},
-      {"old_disk.restored", "a node's whole disk was restored, and all checks stayed on"},
+      {"old_disk.restored", "a node's whole disk was restored"},
       {"old_disk.resumed_node_stopped",
        "a machine that was resumed with its memory noticed that, and stopped"},
       {"old_disk.vote_forgotten", "a restore took a vote that the node had sent"},

@@ -239,6 +239,7 @@ class ScenarioReader {
     if (resolved_) {
       scenario_.script = ReadScript(script, scope, scenario_.engine_seed);
       scope.most_entries = 1'000'000;
+      KeepRecordedFaults();
       scope.most_clients = 2'000;
     }
     if (const Json* const schedule = in.json.Find("schedule"))
@@ -272,6 +273,16 @@ class ScenarioReader {
     return scenario_.settings[static_cast<std::size_t>(place)].value;
   }
   const DrawRule& Rule(std::string_view path) const { return Value(path).mean; }
+
+  // A resolved scenario that does not say whether it is inside the fault model runs as it is written, with all checks.
+  void KeepRecordedFaults() {
+    const auto over_budget = static_cast<std::size_t>(FindField("budget.over_budget"));
+    if (named_[over_budget]) return;
+    scenario_.settings[over_budget].flag = true;
+    const auto checks = static_cast<std::size_t>(FindField("checks.after_data_loss"));
+    DrawRule& all = scenario_.settings[checks].value.mean;
+    all.low = all.high = 1;
+  }
 
   bool MayExceedBudget() const {
     const int place = FindField("budget.over_budget");
@@ -348,9 +359,7 @@ class ScenarioReader {
   absl::Status CheckWithinBudget() const {
     if (resolved_ || MayExceedBudget()) return absl::OkStatus();
     constexpr const char* kWhy = "requires \"over_budget\": true in budget";
-    for (const char* path : {"process.old_image", "disk.lying_sync"}) {
-      if (HighestOf(Rule(path)) > 0) return Complaint(path, kWhy);
-    }
+    if (HighestOf(Rule("disk.lying_sync")) > 0) return Complaint("disk.lying_sync", kWhy);
     if (LowestOf(Rule("budget.wiped")) == kAllNodes) return Complaint("budget.wiped", kWhy);
     for (std::size_t i = 0; i < scenario_.schedule.size(); ++i) {
       if (IsOverBudget(scenario_.schedule[i].action))
@@ -363,7 +372,9 @@ class ScenarioReader {
   absl::Status CheckResolved() const {
     for (std::size_t i = 0; i < Fields().size(); ++i) {
       const Field& field = Fields()[i];
-      if (!named_[i] || std::holds_alternative<Special>(field.target)) continue;
+      if (!named_[i] || std::holds_alternative<Special>(field.target) ||
+          std::holds_alternative<YesOrNo>(field.target))
+        continue;
       const PerRun* const number = std::get_if<PerRun>(&field.target);
       const bool timeout = field.path == "cluster.options.election_timeout";
       if (!timeout && (number == nullptr || !number->get))

@@ -55,7 +55,10 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
   file.Add("about", QuoteJson(about));
   file.Add("time", WriteSettings(config, "time.").Text());
   file.Add("cluster", WriteCluster(config));
-  for (const char* group : {"network", "disk", "budget", "workload"}) {
+  MemberWriter budget;
+  budget.Add("over_budget", config.budget.over_budget ? "true" : "false");
+  file.Add("budget", WriteSettings(config, "budget.", budget).Text());
+  for (const char* group : {"network", "disk", "workload"}) {
     const MemberWriter settings = WriteSettings(config, Cat(group, "."));
     if (!settings.members.empty()) file.Add(group, settings.Text());
   }

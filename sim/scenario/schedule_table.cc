@@ -130,12 +130,7 @@ const std::vector<ActionSpec>& ScheduleActions() {
   return *actions;
 }
 
-bool IsOverBudget(const Action& action) {
-  const CrashAction* const crash = std::get_if<CrashAction>(&action);
-  return std::holds_alternative<OldImageAction>(action) ||
-         std::holds_alternative<LyingSyncAction>(action) ||
-         (crash != nullptr && RestoresImage(crash->lose));
-}
+bool IsOverBudget(const Action& action) { return std::holds_alternative<LyingSyncAction>(action); }
 
 std::string ScheduleSchema() {
   std::vector<std::string> entries;

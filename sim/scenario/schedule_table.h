@@ -25,7 +25,7 @@ struct ActionSpec {
 
 const std::vector<ActionSpec>& ScheduleActions();
 
-// Whether Raft cannot tolerate it, so that it requires budget.over_budget.
+// Whether the fault model never allows it, so that it requires budget.over_budget.
 bool IsOverBudget(const Action& action);
 
 }  // namespace quorate::sim

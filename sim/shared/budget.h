@@ -3,7 +3,7 @@
 // Model: for each node what is wrong with it now. Every random fault that takes a node out of service asks here
 //   before it strikes, so that the limit holds by construction; scheduled ones do not ask, but are counted. A
 //   damaged node (its disk is not to be trusted) is so until that damage is gone. Syncs that lie hurt nobody in
-//   this sense: see sim/check/exemptions.h. Damage that was written over is
+//   this sense. Damage that was written over is
 //   none any more as soon as a process has started that never saw it.
 //   Wall clocks have a limit of their own: each is read through `ClockBudget`, whatever it began with, however fast
 //   it runs and whatever was done to it, by chance or by order.

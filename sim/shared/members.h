@@ -3,7 +3,7 @@
 // Model: for each group the last configuration that some node knows to be committed (*settled*), and every one behind
 //   it that anybody has appended, whether its log still holds it or not, until something is known to be committed at
 //   its index: one of those may be on its way in a message, or in the log of whoever comes back. All of them together
-//   *may be in force*. What a run owes (who is healed, what stands still, who serves, who is excused) is owed to nodes
+//   *may be in force*. What a run owes (who is healed, what stands still, who serves) is owed to nodes
 //   that are a quorum in each of them.
 // A node that is no member of the system group (a spare that nobody has asked in, or one that was put out) does not know which
 //   groups there are, or will not for long.
@@ -15,6 +15,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "engine/raft/raft.h"
@@ -29,6 +30,9 @@ bool HasMajority(const NodeSet& voters, const In& in) {
   for (const NodeId voter : voters) count += in(voter) ? 1 : 0;
   return voters.empty() || 2 * count > voters.size();
 }
+
+// Adds the sets that lie between two sets of voters: the new voters join one by one, and then the others leave in any order.
+void AddVoterSetsBetween(const NodeSet& from, const NodeSet& to, std::vector<NodeSet>& sets);
 
 class Members {
  public:
@@ -51,16 +55,13 @@ class Members {
   std::vector<NodeSet> VoterSets(GroupId group) const;
   // Only those that some log has held, without the way to the members that are wanted.
   std::vector<NodeSet> LoggedVoterSets(GroupId group) const;
-  // Whether the nodes for which `in` holds are a majority of each of these sets, in every group.
-  template <class In>
-  bool Suffice(const In& in, decltype(&Members::VoterSets) sets = &Members::VoterSets) const {
-    for (const GroupId group : groups()) {
-      for (const NodeSet& voters : (this->*sets)(group)) {
-        if (!HasMajority(voters, in)) return false;
-      }
-    }
-    return true;
-  }
+  // Those that some log has held since the configuration in force at this index.
+  std::vector<NodeSet> VoterSetsSince(GroupId group, Index index) const;
+  // The members that the cluster is to have; empty until the first change of them.
+  NodeSet wanted() const;
+  // The same, also by changes that are logged and not yet applied.
+  std::vector<NodeSet> MaybeWanted() const;
+  ClusterVersion version() const { return catalogue_.model().version(); }
   // Whether it is a member in all that may be in force, or in any of it.
   bool IsSureMember(GroupId group, NodeId node) const;
   bool MayBeMember(GroupId group, NodeId node) const;
@@ -71,10 +72,10 @@ class Members {
     Index committed;  // as far as anybody knows
     Configuration settled;
     std::map<EntryId, Configuration> later;
-    NodeSet gone;  // were members
+    NodeSet gone;                              // were members
+    std::multimap<Index, Configuration> past;  // those that have left `later`
+    std::set<Index> settled_at;
   };
-
-  void AddWay(const Configuration& from, std::vector<NodeSet>& sets) const;
 
   const CatalogueCheck& catalogue_;
   NodeSet everybody_;

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "engine/base/bytes.h"
-#include "sim/check/excuse.h"
 #include "sim/check/violation.h"
 #include "sim/explore/sightings.h"
 #include "sim/scenario/scenario.h"
@@ -18,24 +17,18 @@
 
 namespace quorate::sim {
 
-enum class Verdict : std::uint8_t { kPass, kFail, kExcused, kUnknown };
+enum class Verdict : std::uint8_t { kPass, kFail, kUnknown };
 inline const char* NameOf(Verdict verdict) {
   switch (verdict) {
     case Verdict::kPass:
       return "pass";
     case Verdict::kFail:
       return "fail";
-    case Verdict::kExcused:
-      return "excused";
     case Verdict::kUnknown:
       return "unknown";
   }
   return "?";
 }
-
-// Starts the excuse of a run whose scenario has asked for faults beyond the budget.
-inline constexpr std::string_view kOverBudget =
-    "an old disk image or a lying sync lost durable data";
 
 using Counters = std::map<std::string, std::uint64_t>;
 
@@ -43,11 +36,15 @@ using Counters = std::map<std::string, std::uint64_t>;
 inline constexpr std::string_view kTookEffect = "took effect";
 inline constexpr std::string_view kNeverDue = "the chaos phase ended before it was due";
 
+// How a run beyond the fault model was judged. Stored in reports.
+inline constexpr std::string_view kByWeakerPromise = "only the weaker promise is checked";
+inline constexpr std::string_view kByAllChecks = "all checks apply, which no store can always pass";
+
 struct RunResult {
   Verdict verdict = Verdict::kUnknown;
   std::optional<Violation> violation;  // with kFail: what was found
-  std::string excuse;                  // with kExcused, kUnknown: what is missing, one line
-  std::optional<Excuse> certificate;   // with kExcused: the same as a claim that can be verified
+  std::string excuse;                  // with kUnknown: what is missing, one line
+  std::string beyond_model;            // one of the two texts above; empty inside the model
   std::uint64_t events = 0;            // step inputs, disk completions, client actions
   std::int64_t virtual_ns = 0;         // simulated time
   Digest digest;                       // of the whole trace, rolling

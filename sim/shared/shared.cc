@@ -91,41 +91,19 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
   // Checks that are off still follow the run, because faults, phases and other checks use what they know.
   verdicts.Ignore(run_config.checks.ignored |
                   (run_config.checks.invariants ? CheckSet() : InvariantChecks()));
+  if (!has_ghost_state()) {
+    verdicts.RestrictTo(ChecksBeyondModel());
+    return;
+  }
   serial.SetBases([this](GroupId group, std::uint32_t era, Index at, const VersionVector& cut,
                          std::uint64_t date_ms) {
-    if (invariants.eras().IsSpoiledEverywhere({group, era}))
-      Grant(Exempt::kWrongRowEverywhere, kEveryGroup,
-            "every member may have a row that a fault has changed");
     invariants.dates().OnEnded({group, era}, date_ms);
     return invariants.eras().OnEnded({group, era}, at, cut);
   });
 }
 
-bool Shared::MayDamage(std::size_t node) const {
-  if (2 * budget.most() >= nodes) return true;
-  return members.Suffice([&](NodeId other) {
-    const std::size_t at = EndpointOf(other);
-    return at != node && !budget.Is(at, Hurt::kDamaged);
-  });
-}
-
 bool Shared::MayFail(GroupId group, std::int64_t sent_ns) const {
-  return IsLeftOut(group) || (split_vote_at.contains(group) && split_vote_at.at(group) >= sent_ns);
-}
-
-void Shared::Grant(Exempt id, GroupId group, std::string why) {
-  if (ExemptionOf(id).checks != "progress") {
-    if (!injected.counts().contains("promise.broken")) injected.Add("promise.broken");
-    if (config.checks.all_after_data_loss) return;
-    why += group == kEveryGroup ? "; most checks were off" : "; the checks of its data were off";
-    why += " from event " + std::to_string(verdicts.event());
-  }
-  if (trace.textual() && !is_record_void()) trace.Say(why);
-  verdicts.exemptions().Grant(id, group, why);
-}
-
-bool Shared::MustServeAgain() const {
-  return is_record_void() && !verdicts.exemptions().Suspends(Check::kOldClusterServes);
+  return split_vote_at.contains(group) && split_vote_at.at(group) >= sent_ns;
 }
 
 }  // namespace quorate::sim

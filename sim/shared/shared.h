@@ -16,7 +16,6 @@
 #include "sim/check/catalogue_check.h"
 #include "sim/check/connections.h"
 #include "sim/check/edges.h"
-#include "sim/check/excuse.h"
 #include "sim/check/invariants.h"
 #include "sim/check/lag.h"
 #include "sim/check/leases.h"
@@ -26,8 +25,8 @@
 #include "sim/history/history.h"
 #include "sim/shared/budget.h"
 #include "sim/shared/choice.h"
-#include "sim/shared/data_loss.h"
 #include "sim/shared/event_queue.h"
+#include "sim/shared/fault_model.h"
 #include "sim/shared/marks.h"
 #include "sim/shared/members.h"
 #include "sim/shared/partition.h"
@@ -82,22 +81,17 @@ struct Shared {
   // Tells the invariants.
   template <class Tell>
   void Watch(const Tell& tell) {
-    if (!is_record_void()) tell(invariants);
+    if (has_ghost_state()) tell(invariants);
   }
   // That check has to know every write.
   template <class Tell>
   void WatchConnections(const Tell& tell) {
-    if (!is_record_void() && !config.has_unrecorded_writes()) tell(connections);
+    if (has_ghost_state() && !config.has_unrecorded_writes()) tell(connections);
   }
-  // The faults have exceeded what the product survives in this namespace, or in kEveryGroup.
-  void Grant(Exempt id, GroupId group, std::string why);
-  bool is_record_void() const { return verdicts.exemptions().is_record_void(); }
-  // Whether no progress is due of the namespace; kEveryGroup: of some.
-  bool IsLeftOut(GroupId group) const { return verdicts.exemptions().LeavesOut(group); }
-  // Whether old disks are the only reason that the record is void (OLD-7).
-  bool MustServeAgain() const;
-  // Whether a request to the healed cluster may fail or time out: its namespace is lost, or an election that it has met
-  // took several terms. I-19 limits those.
+  // Under the weaker promise, nodes may contradict what they have promised, so the checkers keep no record of it.
+  bool has_ghost_state() const { return !config.has_weaker_promise(); }
+  // Whether a request to the healed cluster may fail or time out: an election that it has met took several terms. I-19
+  // limits those.
   bool MayFail(GroupId group, std::int64_t sent_ns) const;
   Endpoint EndpointOf(NodeId node) const { return static_cast<Endpoint>(node.value() - 1); }
   Endpoint EndpointOfClient(std::size_t client) const {
@@ -127,12 +121,8 @@ struct Shared {
   RebalancingCheck rebalancing{verdicts};
   MarkCounter unheard;  // of what checkers make the engine's code do
   FaultBudget budget;
-  DamageLog damage;
   Members members;
-  DataLoss data_loss{verdicts, invariants, members};
-  // Whether its disk may be damaged for good by chance: within a budget that keeps a quorum of all nodes, one of each
-  // configuration that may be in force is kept, too.
-  bool MayDamage(std::size_t node) const;
+  FaultModel fault_model{config, invariants, members};
   // By node: the fault that waits for it to do something delicate.
   std::vector<std::optional<std::uint32_t>> aimed_crashes =
       std::vector<std::optional<std::uint32_t>>(nodes);
@@ -144,7 +134,6 @@ struct Shared {
   // A state store is read for watches, leases, long reads or procedures, and not by a host.
   bool is_in_service = false;
   bool has_repairable_damage = false;             // has struck in this run
-  std::set<GroupId> silenced_groups;              // see Phases::LeaveOutLostGroups
   std::map<GroupId, std::int64_t> split_vote_at;  // the last one since the healing
   // An injected error has failed a read of these states, and their host has not read them since the errors ended.
   std::set<std::pair<NodeId, GroupId>> unreadable_states;

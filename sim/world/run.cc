@@ -65,13 +65,14 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   try {
     world.Run();
     // What clients saw is judged by what was acknowledged, which rests on the disks.
-    if (!shared.is_record_void() && !world.given_up() && !config.has_unrecorded_writes())
+    if (shared.has_ghost_state() && !world.given_up() && !config.has_unrecorded_writes())
       seen = CheckHistory(world, config);
   } catch (const RunAborted& aborted) {
-    if (!shared.verdicts.found())
-      shared.verdicts.Report(shared.MustServeAgain() ? Check::kOldClusterServes : Check::kAssertion,
-                             TextOf(aborted.failure));
+    shared.verdicts.Report(Check::kAssertion, TextOf(aborted.failure));
   }
+  // A recorded run with all checks may well be inside the model.
+  if (config.has_weaker_promise() || (config.budget.over_budget && !config.script))
+    result.beyond_model = config.has_weaker_promise() ? kByWeakerPromise : kByAllChecks;
   result.checked = world.Checked();
   result.injected = world.Injected();
   result.aimed = world.AimedPairs();
@@ -100,8 +101,6 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
     for (std::string& warning : WarningsOfRun(config, outcome))
       result.warnings.push_back(std::move(warning));
   }
-  if (programs != nullptr && world.phases().done() && !programs->has_ended())
-    result.warnings.emplace_back("the check did not run, because the cluster could not be healed");
   result.events = shared.events;
   result.virtual_ns = shared.now();
   result.digest = shared.trace.digest();
@@ -128,10 +127,6 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   } else if (world.given_up()) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "given up after " + std::to_string(shared.events) + " events";
-  } else if (!shared.verdicts.exemptions().excuse().empty()) {
-    result.verdict = Verdict::kExcused;
-    result.certificate = world.phases().excuse();
-    result.excuse = shared.verdicts.exemptions().excuse();
   } else if (seen.unknown) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "the search for an order ran out of its budget";

@@ -2,7 +2,7 @@
 //
 // Model: a pure function. The same scenario and seed give the same result, digest included, in any
 //   process, build and order of runs; nothing outlives a call.
-// Verdicts: fail carries the violation; excused names what is missing (and is capped by the suite);
+// Verdicts: fail carries the violation;
 //   unknown is a checker that ran out of budget, never counted as a pass.
 // Assertions: one that fails inside a run ends it as a violation with id "ASSERT". (Where that is passed over the run
 //   ends there all the same: behind it nothing is as it should be.)

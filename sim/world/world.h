@@ -3,7 +3,7 @@
 // Model: takes the next event, gives it to the part that it is for, lets the checkers speak, and goes on until
 //   the run is over or somebody found something.
 // Invariants: an event's number counts those that did something; it is what reports and histories refer to.
-// Units: virtual nanoseconds. Errors: violations and excuses; failed assertions end the run as "ASSERT".
+// Units: virtual nanoseconds. Errors: violations; failed assertions end the run as "ASSERT".
 #pragma once
 #include <memory>
 #include <optional>

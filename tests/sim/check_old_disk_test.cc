@@ -101,7 +101,7 @@ TEST(OldDiskChecks, ALinkWithAPeerThatHasHeardTheNodeWaitsForADurableNotice) {
     if (progress >= 2) story.Durable(kRestored);
     story.Link(kRestored, 2);
     EXPECT_VIOLATES(story, progress < 2 ? "OLD-1" : "nothing");
-    EXPECT_FALSE(story.invariants().TakeMissedOldDisk());
+    EXPECT_EQ(story.invariants().UnnoticedRollbacks().empty(), progress >= 2);
   }
 }
 
@@ -114,14 +114,15 @@ TEST(OldDiskChecks, FurtherBootsAndWritesDoNotExcuseTheNode) {
   EXPECT_VIOLATES(story, "OLD-1");
 }
 
-TEST(OldDiskChecks, AFirstPeerThatHasNotHeardTheNodeExcusesTheRun) {
+TEST(OldDiskChecks, APeerThatHasNotHeardTheNodeCannotRevealTheRestore) {
   Story story;
   story.WriteAndBeHeardBy(1);
   story.Restore();
   story.Link(kRestored, 2);
   EXPECT_CLEAN(story);
-  EXPECT_EQ(story.invariants().TakeMissedOldDisk(),
-            "n3 first met n2, which had not heard it since the copy");
+  EXPECT_TRUE(story.invariants().HasHeardSinceCopy(NodeId(1), NodeId(kRestored), Memory::kProcess));
+  EXPECT_FALSE(
+      story.invariants().HasHeardSinceCopy(NodeId(2), NodeId(kRestored), Memory::kProcess));
 }
 
 TEST(OldDiskChecks, APeerRemembersAcrossACrashOnlyWhatItHasStored) {
@@ -135,7 +136,8 @@ TEST(OldDiskChecks, APeerRemembersAcrossACrashOnlyWhatItHasStored) {
     story.Link(kRestored, 2);
     const bool remembers = stores && !loses;
     EXPECT_VIOLATES(story, remembers ? "OLD-1" : "nothing");
-    EXPECT_NE(story.invariants().TakeMissedOldDisk().has_value(), remembers);
+    EXPECT_EQ(story.invariants().HasHeardSinceCopy(NodeId(2), NodeId(kRestored), Memory::kDisk),
+              remembers);
   }
 }
 

@@ -45,7 +45,7 @@ Observed Observe(const std::string& schedule, const std::string& keys = "") {
   Scenario scenario;
   const RunConfig config = Parse(Cat(R"({"format":1,"about":"One fault.","time":{"horizon":"4s"},
       "cluster":{"nodes":4,"spares":1,"namespaces":[{"name":"other"}]},"budget":{"over_budget":true},
-      "workload":{"clients":1,"rate":"20/s","timeout":"1s"},)",
+      "checks":{"after_data_loss":"all"},"workload":{"clients":1,"rate":"20/s","timeout":"1s"},)",
                                      keys, R"("schedule":[)", schedule, "]}"),
                                  scenario);
   Observed seen;

@@ -288,18 +288,10 @@ const Mistake kMistakes[] = {
     {"NoPreVote", With(R"("cluster":{"options":{"pre_vote":false}})"),
      "cluster.options.pre_vote: must be true: pre-vote is always on"},
     // ---- what nobody can bear is asked for twice
-    {"OldImage", With(R"("process":{"old_image":0.1})"),
-     "process.old_image: requires \"over_budget\": true in budget"},
     {"LyingSync", With(R"("disk":{"lying_sync":0.1})"),
      "disk.lying_sync: requires \"over_budget\": true in budget"},
     {"AllWiped", With(R"("process":{"wipe":0.1},"budget":{"wiped":"all"})"),
      "budget.wiped: requires \"over_budget\": true in budget"},
-    {"OldImageAt",
-     With(R"("schedule":[{"at":"1s","do":"image","node":1},)"
-          R"({"at":"2s","do":"old_image","node":1,"for":"1s"}])"),
-     "schedule[1].do: requires \"over_budget\": true in budget"},
-    {"CrashToImage", With(R"("schedule":[{"at":"1s","do":"crash","node":1,"lose":"to_image"}])"),
-     "schedule[0].do: requires \"over_budget\": true in budget"},
     {"LyingSyncAt", With(R"("schedule":[{"at":"1s","do":"lying_sync","node":1}])"),
      "schedule[0].do: requires \"over_budget\": true in budget"},
     {"CorruptWhat", With(R"("schedule":[{"at":"1s","do":"corrupt","node":1,"store":"all"}])"),
@@ -345,7 +337,7 @@ const Mistake kMistakes[] = {
      "cluster.namespaces[0].name: must not begin with \"extra\""},
     {"WipeWithoutCrashes", With(R"("process":{"wipe":0.1},"budget":{"wiped":1})"),
      "process.wipe: has no effect without process.crash or process.aimed_crash"},
-    {"OldImageWithoutCrashes", With(R"("process":{"old_image":0.1},"budget":{"over_budget":true})"),
+    {"OldImageWithoutCrashes", With(R"("process":{"old_image":0.1})"),
      "process.old_image: has no effect without process.crash or process.aimed_crash"},
     {"SwizzleStepBeyondTheSwizzle",
      With(R"("schedule":[{"at":"1s","do":"swizzle","for":"1s","steps":[

@@ -174,9 +174,9 @@ TEST(ShippedScenarios, DrawAConfigurationForAnySeedWithinTheEnginesRules) {
       const RunConfig config = Draw(*scenario, seed);
       EXPECT_TRUE(Validate(config.cluster.options).ok())
           << file << " seed " << seed << ": " << Validate(config.cluster.options);
-      const bool asks_for_full_outages = file.filename() == "swarm.json" ||
-                                         file.filename() == "ttls_and_clocks.json" ||
-                                         file.filename() == "cold_reads.json";
+      const bool asks_for_full_outages =
+          file.filename() == "swarm.json" || file.filename() == "ttls_and_clocks.json" ||
+          file.filename() == "cold_reads.json" || file.parent_path().filename() == "beyond";
       if (asks_for_full_outages && config.budget.down == config.cluster.nodes) continue;
       EXPECT_LE(config.budget.down * 2, config.cluster.nodes - 1);
     }

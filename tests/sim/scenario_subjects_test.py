@@ -59,7 +59,7 @@ SUBJECTS = [
     (READS, 'aimed'),  # its generator draws the other operations
     # Their subject is a fault below the state machine, where all writes are alike.
     (named(SINGLE, 'put'), 'clocks closed_connections crashes damaged_disks damaged_tails disks diverged_replicas far_follower_under_load '
-                           'gray_disks hot_keys_with_a_member_down late_snapshots lost_maps maps membership old_disks over_budget '
+                           'gray_disks hot_keys_with_a_member_down late_snapshots lost_maps maps membership old_disks '
                            'partitions slow_links snapshots torn_writes wide damaged_files damaged_states damaged_truncations '
                            'shared_faults rebuilt_states equal_disks late_damage late_forks'),
 ]

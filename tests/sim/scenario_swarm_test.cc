@@ -39,6 +39,8 @@ constexpr auto kExemptions = std::to_array<Exemption>({
     {"cluster.options.max_own_logs", "the checks model no small value"},
     {"cluster.options.max_sealed_ends", "the checks model no forgotten writer"},
     {"cluster.options.max_fallback_cursors", "the checks model no forgotten writer"},
+    {"budget.over_budget", "beyond the fault model; scenarios/beyond has it"},
+    {"disk.lying_sync", "beyond the fault model; scenarios/beyond has it"},
     {"resolved", "a resolved scenario draws nothing"},
     {"script", "a resolved scenario draws nothing"},
     {"expect", "says how a run is judged, not what happens in it"},
@@ -144,7 +146,8 @@ TEST(SwarmScenario, DrawsEveryActionOfASchedule) {
       drawn.insert(NameOf(entry.action));
   }
   for (const ActionSpec& action : ScheduleActions())
-    EXPECT_TRUE(drawn.contains(action.name)) << action.name << " is missing from swarm.json";
+    EXPECT_NE(drawn.contains(action.name), IsOverBudget(action.prototype))
+        << action.name << " is missing from swarm.json";
 }
 
 TEST(SwarmScenario, HasACrashWithEveryKindOfLoss) {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "sim/faults/injector.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 
@@ -33,22 +34,21 @@ constexpr const char* kDamageEveryState = R"("schedule":[
 
 TEST(Damage, EveryStateIsRebuiltWhileTheLogsAreComplete) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-    const RunResult result = RunOf(kDamageEveryState, seed);
+    const RunResult result =
+        RunOf(R"("budget":{"over_budget":true},"checks":{"after_data_loss":"all"},)" +
+                  std::string(kDamageEveryState),
+              seed);
     EXPECT_EQ(result.verdict, Verdict::kPass) << ViolationOf(result) << result.excuse;
   }
 }
 
-TEST(Damage, AnExcuseNamesTheLastFaultAndOtherNamespacesAreStillChecked) {
-  int excused = 0;
-  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+TEST(Damage, NeverTakesTheLastCopyOfARowInsideTheFaultModel) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     RunResult result = RunOf(kDamageEveryState, seed, 5);
-    if (result.verdict != Verdict::kExcused) continue;
-    ++excused;
-    EXPECT_NE(result.excuse.find("on n3 at event"), std::string::npos) << result.excuse;
+    EXPECT_EQ(result.verdict, Verdict::kPass) << ViolationOf(result);
+    EXPECT_GT(result.injected["disk.damage.state"], 0U);
     EXPECT_GT(result.checked["LIVE-3"], 0U);
-    EXPECT_GT(result.checked["SCAN-1"], 0U);
   }
-  EXPECT_GT(excused, 0);
 }
 
 std::string ReadErrorsOn(std::initializer_list<int> nodes, const char* lasting) {
@@ -98,7 +98,6 @@ TEST(Restores, ConvergeWithAllChecksOn) {
       {"at":"2s","do":"crash","node":1,"lose":"origins","for":"10ms"}])",
                              seed);
     EXPECT_EQ(result.verdict, Verdict::kPass) << ViolationOf(result);
-    EXPECT_EQ(result.injected["promise.broken"], 0U);
     EXPECT_GT(result.checked["LIVE-3"], 0U);
     EXPECT_GT(result.checked["STEP-7"], 0U);
     deletions_checked += result.checked["FORK-2"];
@@ -106,7 +105,7 @@ TEST(Restores, ConvergeWithAllChecksOn) {
   EXPECT_GT(deletions_checked, 0U);
 }
 
-TEST(Restores, TheNewLogIsNoCopyOfTheOldOne) {
+TEST(Restores, TheOnlySoundHolderOfTheOldLogIsNotDamaged) {
   const char* const text = R"({"format":1,"about":"Test.","time":{"horizon":"4s"},
     "cluster":{"nodes":3,"options":{"heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
     "workload":{"clients":1,"rate":"5/s","ops":{"get":1}},
@@ -124,13 +123,13 @@ TEST(Restores, TheNewLogIsNoCopyOfTheOldOne) {
       {"at":"2800ms","do":"put","node":2,"key":"k","value":"new2"},
       {"at":"3s","do":"damage","node":1,"store":"log","salt":1,"for":"1s"}]})";
   const Scenario scenario = ParseScenario(text, "test.json").value();
-  int lost = 0;
+  int withheld = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     const RunResult result = RunOnce(scenario, Draw(scenario, seed), seed, {});
     EXPECT_EQ(ViolationOf(result), "");
-    if (result.excuse.find("no intact copy is left") != std::string::npos) ++lost;
+    if (result.outcomes.back() == kWithheld) ++withheld;
   }
-  EXPECT_GT(lost, 0);
+  EXPECT_EQ(withheld, 8);
 }
 
 }  // namespace

@@ -157,8 +157,8 @@ class RottingDisk : public DiskTest {
  protected:
   RottingDisk()
       : DiskTest(
-            R"({"format":1,"about":"Test.","time":{"warm_up":"0s"},"cluster":{"nodes":3},"disk":{"corrupt_row":1}})") {
-  }
+            R"({"format":1,"about":"Test.","time":{"warm_up":"0s"},"cluster":{"nodes":3},
+                "budget":{"over_budget":true},"disk":{"corrupt_row":1}})") {}
 };
 
 TEST_F(RottingDisk, AReadMaySpoilTheOldestEntryAndAnyOther) {
@@ -194,7 +194,8 @@ TEST(SimDisk, AFlushOfTheMapFailsAsASyncDoes) {
 
 TEST(SimDisk, AnyRowMayRotAtRestAndIsRefusedAtTheNextBoot) {
   const RunConfig config = ConfigOf(
-      R"({"format":1,"about":"Test.","time":{"warm_up":"0s"},"cluster":{"nodes":3},"disk":{"corrupt_row":0.5}})");
+      R"({"format":1,"about":"Test.","time":{"warm_up":"0s"},"cluster":{"nodes":3},
+          "budget":{"over_budget":true},"disk":{"corrupt_row":0.5}})");
   std::set<LogTag> kinds;
   std::size_t rotten = 0;
   for (std::uint64_t seed = 1; seed <= 400; ++seed) {

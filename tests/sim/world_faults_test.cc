@@ -483,7 +483,7 @@ TEST_P(DiskFaults, ComeAtEachNodesOwnRateAndAreCountedAsHurt) {
 
 TEST_P(DiskFaults, DoNotComeToANodeThatMayNotBeHurtNorAfterHealing) {
   const Scenario scenario = ScenarioOf(std::string(R"({"format":1,"about":"Test.",
-    "cluster":{"nodes":3},"budget":{"down":1},"disk":{)") +
+    "cluster":{"nodes":3},"budget":{"down":1,"over_budget":true},"disk":{)") +
                                        GetParam().json + ":1}}");
   RunConfig config = Draw(scenario, 4);
   config.time.warm_up_ns = 0;

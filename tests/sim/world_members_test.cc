@@ -183,17 +183,15 @@ TEST(ChangeOfMembers, ACoreIsAQuorumOfWhoeverMayVote) {
   }
 }
 
-TEST(ChangeOfMembers, AQuorumOfTheFewThatVoteThatIsLostIsExcusedInTheirName) {
+TEST(ChangeOfMembers, TheFaultModelCountsOnlyTheFewThatVote) {
   const Scenario scenario =
       ScenarioOf("5", Scheduled(R"({"at":"1s","do":"change_members","learners":[3]},
                                    {"at":"1.5s","do":"change_members","learners":[4]},
                                    {"at":"2s","do":"change_members","learners":[5]},
                                    {"at":"3s","do":"crash","node":2,"lose":"all","for":"100ms"})"));
   const RunResult result = RunOnce(scenario, Draw(scenario, 1), 1, {});
-  ASSERT_EQ(result.verdict, Verdict::kExcused) << FoundBy(result);
-  EXPECT_EQ(result.certificate->voters, (std::vector<NodeId>{NodeId(1), NodeId(2)}));
-  EXPECT_EQ(result.certificate->groups, (std::vector<GroupId>{kDefaultNamespace}));
-  EXPECT_EQ(result.certificate->quorum, 2u);
+  EXPECT_EQ(result.verdict, Verdict::kPass) << FoundBy(result);
+  EXPECT_EQ(result.outcomes.at(4), kWithheld);
 }
 
 // ---- the administrator -----------------------------------------------------------------------------------
@@ -224,8 +222,6 @@ TEST(MembersAccount, OfAGroupThatNobodyKnowsNamesEverybody) {
   const Members members(3, {NodeId(1), NodeId(2), NodeId(3)}, catalogue);
   EXPECT_EQ(members.VoterSets(GroupId(7)),
             (std::vector<NodeSet>{{NodeId(1), NodeId(2), NodeId(3)}}));
-  EXPECT_TRUE(members.Suffice([](NodeId node) { return node != NodeId(2); }));
-  EXPECT_FALSE(members.Suffice([](NodeId node) { return node == NodeId(2); }));
 }
 
 // ---- smaller ---------------------------------------------------------------------------------------------

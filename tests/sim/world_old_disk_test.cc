@@ -1,9 +1,8 @@
-// Whole runs in which disks are restored: which of them are judged in full, and which are excused.
+// Whole runs in which disks are restored inside the fault model.
 #include <gtest/gtest.h>
 
 #include <string>
 
-#include "sim/check/exemptions.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
@@ -16,7 +15,7 @@ Scenario ScenarioWith(const std::string& schedule, const std::string& options = 
   return ParseScenario(R"({"format":1,"about":"Test.","time":{"horizon":"5s"},
     "cluster":{"nodes":3,"options":{)" +
                            options + R"("heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
-    "workload":{"clients":3,"rate":"60/s","keys":5},"budget":{"over_budget":true},"schedule":[
+    "workload":{"clients":3,"rate":"60/s","keys":5},"schedule":[
     {"at":"700ms","do":"transfer","to":1},{"at":"1s","do":"image","node":1},
     {"at":"1s","do":"image","node":2},{"at":"1s","do":"image","node":3},)" +
                            schedule + "]}",
@@ -29,8 +28,7 @@ RunResult RunWith(const std::string& schedule, const RunSettings& settings = {})
 }
 std::string Summary(const RunResult& result) {
   if (result.violation) return result.violation->id + ": " + result.violation->what;
-  const std::vector<const Exemption*> limits = LimitsNamedIn(result.excuse);
-  return limits.empty() ? NameOf(result.verdict) : std::string(limits.front()->name);
+  return NameOf(result.verdict);
 }
 std::string Restore(int node) {
   return R"({"at":"3s","do":"old_image","for":"50ms","node":)" + std::to_string(node) + "}";
@@ -57,54 +55,16 @@ TEST(OldDisks, ACopyWithDamageIsRepairedAndJudgedInFull) {
 }
 
 TEST(OldDisks, ARecoveryWaitsForAMemberThatIsDownAndEndsAfterHealing) {
-  RunResult result = RunWith(R"({"at":"3s","do":"crash","node":1},)" + Restore(3));
+  RunResult result = RunWith(Restore(3) + R"(,{"at":"3s","do":"crash","node":1})");
   EXPECT_EQ(Summary(result), "pass");
   EXPECT_GT(result.checked["OLD-6"], 1U);
 }
 
-TEST(OldDisks, AFirstPeerThatWasAwaySinceTheCopyExcusesTheRun) {
-  const RunResult result = RunWith(R"({"at":"900ms","do":"isolate","node":2,"for":"2100ms"},
-    {"at":"3s","do":"crash","node":1,"for":"1s"},)" +
-                                   Restore(3));
-  EXPECT_EQ(Summary(result), "unheard-copy");
-}
-
-// Node 3 holds new committed entries, but gets no heartbeat. Then the only copy of an uncommitted entry is damaged.
-TEST(OldDisks, AnEntryStaysUndecidedOnlyIfNoHeartbeatCanEndTheRecovery) {
-  for (const bool keeps_leader : {false, true}) {
-    const std::string fault =
-        keeps_leader ? R"("do":"drop_messages","type":"append_request","direction":"out_of")"
-                     : R"("do":"isolate")";
-    const Scenario scenario =
-        ScenarioWith(Restore(3) + R"(,
-      {"at":"3s","do":"drop_messages","node":3,"type":"heartbeat","direction":"into","for":"3s"},
-      {"at":"3500ms","node":1,"for":"400ms",)" +
-                         fault + R"(},
-      {"at":"3501ms","do":"put","node":1,"key":"k","value":"v"},
-      {"at":"3550ms","do":"damage","node":1,"store":"log","salt":2,"for":"5ms"})",
-                     R"("snapshot_every":3,"log_keep":0,"log_cache_entries":0,)");
-    RunResult result = RunOnce(scenario, Draw(scenario, 2), 2, {});
-    EXPECT_EQ(Summary(result), keeps_leader ? "pass" : "undecided-entry");
-    EXPECT_EQ(result.marks["repair.uncommitted_entry_discarded"], keeps_leader ? 1U : 0U);
-  }
-}
-
-TEST(OldDisks, WithMostOrAllDisksOldTheClusterStillHasToServeAgain) {
-  for (const std::string& more : {std::string(), "," + Restore(1)}) {
-    RunResult result = RunWith(Restore(2) + "," + Restore(3) + more);
-    EXPECT_EQ(Summary(result), "most-disks-old");
-    EXPECT_GT(result.checked["OLD-7"], 0U);
-    EXPECT_EQ(result.marks["old_disk.cluster_served_again"], 1U);
-  }
-}
-
-TEST(OldDisks, ARecoveryOrARevivalThatIsLateFails) {
+TEST(OldDisks, ARecoveryThatIsLateFails) {
   RunSettings impatient;
   impatient.max_healing_wait_ns = 1;
-  const std::string down = R"({"at":"3s","do":"crash","node":1},)" + Restore(3);
+  const std::string down = Restore(3) + R"(,{"at":"3s","do":"crash","node":1})";
   EXPECT_EQ(RunWith(down, impatient).violation.value_or(Violation()).id, "OLD-6");
-  EXPECT_EQ(RunWith(down + "," + Restore(2), impatient).violation.value_or(Violation()).id,
-            "OLD-7");
 }
 
 TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraIsJudgedInFull) {
@@ -113,11 +73,6 @@ TEST(OldDisks, ACopyFromBeforeTheEndOfAnEraIsJudgedInFull) {
                              Restore(3));
   EXPECT_EQ(Summary(result), "pass");
   EXPECT_GT(result.checked["LIVE-3"], 0U);
-}
-
-TEST(OldDisks, ARecoveryThatNeedsAWipedVoterExcusesTheRun) {
-  const RunResult result = RunWith(R"({"at":"3s","do":"wipe","node":1},)" + Restore(3));
-  EXPECT_EQ(Summary(result), "lost-quorum");
 }
 
 TEST(OldDisks, OnlyARestoredNodeSkipsBootNumbersAndItCountsAgainstTheBudget) {

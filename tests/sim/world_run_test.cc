@@ -250,22 +250,11 @@ TEST(Run, AWipedNodeIsRefusedAndTheOthersGoOn) {
     const RunGuard guard(world.shared().marks);
     world.Run();
     EXPECT_FALSE(world.shared().verdicts.found()) << seed;
-    EXPECT_FALSE(world.phases().excuse().has_value());
     EXPECT_EQ(world.Injected().at("process.wipe"), 1u);
     int damaged = 0;
     for (const auto& machine : world.machines()) damaged += machine->damaged() ? 1 : 0;
     EXPECT_EQ(damaged, 1) << seed;
   }
-}
-
-TEST(Run, WithoutAQuorumOfDisksIsExcused) {
-  const RunResult result = RunOf(R"({"format":1,"about":"Two of three.","time":{"horizon":"3s"},
-    "cluster":{"nodes":3},"schedule":[{"at":"1s","do":"wipe","node":1,"for":"100ms"},
-    {"at":"2s","do":"wipe","node":2,"for":"100ms"}]})",
-                                 1);
-  EXPECT_EQ(result.verdict, Verdict::kExcused);
-  EXPECT_NE(result.excuse.find("n1"), std::string::npos) << result.excuse;
-  EXPECT_NE(result.excuse.find("n2"), std::string::npos) << result.excuse;
 }
 
 // What a node without `replace` must never do: forget its votes and entries and take part as if it were the same.

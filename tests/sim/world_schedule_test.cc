@@ -157,9 +157,8 @@ Scenario Compacting(const std::string& schedule) {
   return *scenario;
 }
 
-TEST(Damage, ThatWasCompactedAwayExcusesNobody) {
-  const Scenario scenario = Compacting(
-      R"({"at":"3s","do":"corrupt","node":1,"store":"log"},{"at":"3s","do":"corrupt","node":2,"store":"log"})");
+TEST(Damage, ThatWasCompactedAwayHarmsNoNode) {
+  const Scenario scenario = Compacting(R"({"at":"3s","do":"corrupt","node":1,"store":"log"})");
   std::uint64_t gone = 0;
   for (std::uint64_t seed = 1; seed <= 6; ++seed) {
     const RunConfig config = Draw(scenario, seed);
@@ -172,8 +171,7 @@ TEST(Damage, ThatWasCompactedAwayExcusesNobody) {
       for (const auto& machine : world.machines()) spoiled += machine->whole() ? 0u : 1u;
     });
     EXPECT_FALSE(world.shared().verdicts.found()) << world.shared().verdicts.first()->what;
-    EXPECT_EQ(CountOf(world.Injected(), "disk.corrupt_row"), 2u);
-    EXPECT_EQ(world.phases().excuse().has_value(), spoiled >= 2) << "seed " << seed;
+    EXPECT_EQ(CountOf(world.Injected(), "disk.corrupt_row"), 1u);
     gone += spoiled == 0 ? 1 : 0;
   }
   EXPECT_GT(gone, 0u);
@@ -204,25 +202,10 @@ TEST(Damage, IsMendedByTheNextStartIfItWasCompactedAwayAndOnlyThen) {
     EXPECT_FALSE(world.shared().verdicts.found());
     EXPECT_TRUE(was_damaged) << "it counts until a process has found its stores whole";
     EXPECT_EQ(is_damaged, !was_whole) << "seed " << seed;
-    const std::vector<Damage>& damage = world.shared().damage;
-    EXPECT_EQ(std::any_of(damage.begin(), damage.end(),
-                          [](const Damage& one) { return one.fault == kMended; }),
-              was_whole);
     ++(was_whole ? mended : stayed);
   }
   EXPECT_GT(mended, 0u);
   EXPECT_GT(stayed, 0u);
-}
-
-TEST(Damage, ThatIsStillThereExcusesAsBefore) {
-  const absl::StatusOr<Scenario> scenario = ParseScenario(
-      R"({"format":1,"about":"Test.","cluster":{"nodes":3,"options":{"snapshot_every":1000}},
-          "workload":{"rate":"50/s"},"schedule":[
-          {"at":"3s","do":"corrupt","node":1,"store":"log"},{"at":"3s","do":"corrupt","node":2,"store":"log"}]})",
-      "test.json");
-  ASSERT_TRUE(scenario.ok()) << scenario.status();
-  const RunResult result = RunOf(*scenario);
-  EXPECT_EQ(result.verdict, Verdict::kExcused) << FoundBy(result);
 }
 
 // ---- who is struck ---------------------------------------------------------------------------------------

@@ -185,7 +185,7 @@ class Reports(unittest.TestCase):
         def finding(verdict, checker, number):
             return {'verdict': verdict, 'checker': checker, 'number': number, 'what': 'x', 'file': 'f', 'seed': number}
         report = {'runs': 40, 'findings': [finding('safety', 'I-7', 9), finding('safety', 'I-1', 4),
-                                           finding('excused', '', 2)]}
+                                           finding('unknown', '', 2)]}
         self.assertEqual(mutant_runs.read_report(report),
                          {'seeds': 5, 'caught_by': 'I-1', 'what': 'x', 'file': 'f', 'seed': 4})
         report['findings'] = report['findings'][2:]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rewrites the tables in docs/reference/invariants.md from those in sim/check/ids.cc and exemptions.cc."""
+"""Rewrites the tables in docs/reference/invariants.md from those in sim/check/ids.cc."""
 import argparse
 import json
 import pathlib
@@ -8,13 +8,9 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCE = ROOT / 'sim/check/ids.cc'
-EXEMPTIONS = ROOT / 'sim/check/exemptions.cc'
 PAGE = ROOT / 'docs/reference/invariants.md'
 HEADER = '| id | invariant |\n|---|---|\n'
 STRING = r'"(?:[^"\\]|\\.)*"'
-TEXT = rf'(?:\s*{STRING})+'
-EXEMPTIONS_HEADER = '| Name | Scope | Suspends | Reason |\n|---|---|---|---|\n'
-KINDS = ('kLoss', 'kLimit', 'kFault', 'kRule')  # in the order of their tables
 
 
 def joined(literals: str) -> str:
@@ -35,28 +31,12 @@ def generate(source: str, page: str) -> str:
     return ''.join(text + table(rows) for text, rows in zip(prose, sections[1::2])) + prose[-1]
 
 
-def exemptions_table(source: str, kind: str) -> str:
-    lists = dict(re.findall(rf'(k\w+) =({TEXT});', source))
-    rows = re.findall(rf'\{{{kind},({TEXT}),({TEXT}),\s*(k\w+|{TEXT}),({TEXT})\}}', source)
-    if len(rows) != source.count(f'{{{kind},'):
-        sys.exit(f'{EXEMPTIONS} has a row of kind {kind} that cannot be parsed')
-    return EXEMPTIONS_HEADER + ''.join(
-        f'| `{joined(name)}` | {joined(scope)} | `{joined(lists.get(checks, checks))}` | {joined(reason)} |\n'
-        for name, scope, checks, reason in rows)
-
-
-def generate_exemptions(source: str, page: str) -> str:
-    *prose, rest = re.split(re.escape(EXEMPTIONS_HEADER) + r'(?:\|.*\n)*', page)
-    return ''.join(text + exemptions_table(source, kind) for text, kind in zip(prose, KINDS, strict=True)) + rest
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--check', action='store_true', help='write nothing, and fail if the page is stale')
     arguments = parser.parse_args()
     page = PAGE.read_text(encoding='utf-8')
     generated = generate(SOURCE.read_text(encoding='utf-8'), page)
-    generated = generate_exemptions(EXEMPTIONS.read_text(encoding='utf-8'), generated)
     if not arguments.check:
         PAGE.write_text(generated, encoding='utf-8')
     elif generated != page:

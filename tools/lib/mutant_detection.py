@@ -65,7 +65,7 @@ def search(program: Path, method: str, first_seed: int, budget_s: int) -> Detect
     """Runs one worker until the first failure, or until the CPU time is used up."""
     report, cpu_s = run_for([str(program), method, *mutant_runs.SUITES, '--seeds', '1000000', '--first-seed', str(first_seed),
                              '--fail-fast', '--shrink', '0', '--run-limit', str(NO_RUN_LIMIT_S)], budget_s)
-    failures = [finding for finding in report['findings'] if finding['verdict'] not in ('excused', 'unknown')]
+    failures = [finding for finding in report['findings'] if finding['verdict'] != 'unknown']
     if not failures:
         return Detection(caught_by='', cpu_s=budget_s, runs=report['runs'], replay=[])
     return Detection(caught_by=failures[0]['checker'], cpu_s=round(cpu_s, 1), runs=report['runs'],

@@ -34,7 +34,7 @@ class RunError(Exception):
 
 def read_report(report):
     """What is kept of `quorate-sim run --json`: the failure with the smallest number."""
-    failures = [finding for finding in report['findings'] if finding['verdict'] not in ('excused', 'unknown')]
+    failures = [finding for finding in report['findings'] if finding['verdict'] != 'unknown']
     if not failures:
         missed = report.get('missed_gates', [])
         return {'seeds': report['runs'], 'caught_by': 'GATE' if missed else '', 'what': '; '.join(missed)}

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
-
 namespace quorate::sim {
 namespace {
 
@@ -52,7 +50,7 @@ void OldDiskCheck::OnDurable(const GhostNode& node, PersistSeq upto) {
   ReachMark("old_disk.noticed");
   SOMETIMES(state.boots_since_restore > 1, "old_disk.noticed_after_restart");
   state.notice.reset();
-  state.disk.is_unnoticed = false;
+  Remove(unnoticed_, node.id);
   writes = {{node.boot, upto}};
 }
 
@@ -67,7 +65,16 @@ void OldDiskCheck::OnRestored(NodeId node) {
   SOMETIMES(state.disk.writes.size() > state.copy->writes.size(), "old_disk.of_earlier_boot");
   state.boots_since_restore = 0;
   state.disk = *state.copy;
-  state.disk.is_unnoticed = true;
+  Insert(unnoticed_, node);
+}
+
+bool OldDiskCheck::HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory) {
+  const State& listener = nodes_[peer.value()];
+  const Heard& heard = memory == Memory::kProcess ? listener.heard : listener.disk.lives;
+  if (!heard.contains(node)) return false;
+  const DiskPoint point = heard.at(node);
+  const std::optional<Disk>& copy = nodes_[node.value()].copy;
+  return copy && copy->Lacks(point);
 }
 
 void OldDiskCheck::OnStep(const ObservedStep& step) {
@@ -88,7 +95,7 @@ void OldDiskCheck::OnStep(const ObservedStep& step) {
   } else if (const auto* const old = step.InputAs<OldDisk>()) {
     // A stopped replica ignores its inputs, also the sync that would make its links forget the past boots.
     if (step.whole.stopped) return;
-    node.Expect(Check::kOldDiskHasCause, state.disk.is_unnoticed,
+    node.Expect(Check::kOldDiskHasCause, Contains(unnoticed_, node.id),
                 "takes its disk for old after a hello of n", old->peer,
                 ", but it has not been restored, or has noticed that before");
     if (!state.notice) state.notice = node.disk.last_written();
@@ -99,13 +106,10 @@ void OldDiskCheck::OnLinkUp(const GhostNode& node, NodeId peer) {
   const State& state = nodes_[node.id.value()];
   const DiskPoint& heard = state.came.receiver;
   const bool must_notice = state.disk.Lacks(heard);
-  node.Expect(Check::kOldDiskIsNoticed, !state.disk.is_unnoticed || !must_notice, "links with n",
-              peer, " before it has recorded that its disk is old; that peer has heard write ",
+  node.Expect(Check::kOldDiskIsNoticed, !Contains(unnoticed_, node.id) || !must_notice,
+              "links with n", peer,
+              " before it has recorded that its disk is old; that peer has heard write ",
               heard.write, " of boot ", heard.boot);
-  // If another peer has just told the node, it is recovering, and its votes and acknowledgements wait for that write.
-  if (!state.disk.is_unnoticed || must_notice || state.notice) return;
-  missed_ = absl::StrCat("n", node.id.value(), " first met n", peer.value(),
-                         ", which had not heard it since the copy");
 }
 
 // A leader appends nothing during a transfer, and a recovery of the system group also waits for the catalogue.
@@ -144,7 +148,7 @@ void OldDiskCheck::OnView(const GhostReplica& replica, const GroupView& view) {
   std::erase_if(state.reported, [&](const auto& one) {
     return one.first.second == view.group && !Leads(view, one.first.first);
   });
-  if (replica.forgotten.empty() || (state.disk.is_unnoticed && !state.notice)) return;
+  if (replica.forgotten.empty() || (Contains(unnoticed_, replica.node.id) && !state.notice)) return;
   replica.Expect(Check::kRecoveryNeedsNewEntry, view.is_recovering || !replica.IsRecovering(),
                  "is not recovering, although it holds no committed entry that was created after "
                  "its restore");

@@ -7,7 +7,6 @@
 #pragma once
 #include <map>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "sim/check/frame_label.h"
@@ -35,8 +34,10 @@ class OldDiskCheck {
   // After the step's commit.
   void OnView(const GhostReplica& replica, const GroupView& view);
 
-  // Names an old disk that has first met a peer which could not notice it.
-  std::optional<std::string> TakeMissed() { return std::exchange(missed_, std::nullopt); }
+  // The nodes that were restored, and have no durable record of that yet.
+  const NodeSet& unnoticed() const { return unnoticed_; }
+  // Whether `peer` remembers a write that the copy of the node's disk lacks.
+  bool HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory);
 
  private:
   using Heard = std::map<NodeId, DiskPoint>;
@@ -45,7 +46,6 @@ class OldDiskCheck {
 
     std::map<BootNumber, PersistSeq> writes;  // of the boots that it has to account for
     Heard lives;
-    bool is_unnoticed = false;  // it is old, and has no record of that
   };
   struct State {
     Disk disk;
@@ -65,7 +65,7 @@ class OldDiskCheck {
   void CheckRecoveriesEnd(const ObservedStep& step, NodeId leader, const Heartbeat& heartbeat);
 
   Places<State> nodes_;
-  std::optional<std::string> missed_;
+  NodeSet unnoticed_;
 };
 
 }  // namespace quorate::sim

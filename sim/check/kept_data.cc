@@ -1,0 +1,66 @@
+#include "sim/check/kept_data.h"
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+
+void KeptDataCheck::OnStep(const Replica& replica, const Input& input) {
+  if (replica.stopped()) return;
+  const auto* const frame = std::get_if<FrameReceived>(&input);
+  if (frame != nullptr && frame->session == replica.peers().SessionOf(frame->from))
+    OnFrame(replica, *frame);
+  for (const GroupId group : replica.touched()) {
+    if (const Raft* const raft = replica.group(group)) {
+      OnGroup(*raft);
+    } else {
+      groups_.erase(group);
+    }
+  }
+}
+
+void KeptDataCheck::OnFrame(const Replica& replica, const FrameReceived& frame) {
+  for (const auto& [group, message] : frame.messages) {
+    if (const auto* const heartbeat = std::get_if<Heartbeat>(&message)) {
+      for (const HeartbeatItem& item : heartbeat->items)
+        OnLeaderEntry(replica.group(item.group), frame.from, item.term, item.commit);
+    } else if (const auto* const append = std::get_if<AppendRequest>(&message)) {
+      EntryId at = append->prev;
+      OnLeaderEntry(replica.group(group), frame.from, append->term, at);
+      for (const Entry& entry : append->entries) {
+        at = {Next(at.index), entry.term};
+        OnLeaderEntry(replica.group(group), frame.from, append->term, at);
+      }
+    }
+  }
+}
+
+void KeptDataCheck::OnLeaderEntry(const Raft* raft, NodeId leader, Term term, EntryId entry) {
+  if (raft == nullptr || term != raft->term()) return;
+  const auto known = groups_.find(raft->group());
+  if (known != groups_.end() && entry.index <= known->second.committed.index &&
+      raft->log().TermAt(entry.index).value_or(entry.term) != entry.term)
+    known->second.contradicted_by = leader;
+}
+
+void KeptDataCheck::OnGroup(const Raft& raft) {
+  const LogStart& start = raft.log().start();
+  Known& known = groups_.try_emplace(raft.group(), Known{{}, start.generation, {}}).first->second;
+  const bool is_kept = known.committed.index == Index() ||
+                       known.committed.index < start.entry.index ||
+                       raft.log().Holds(known.committed);
+  const auto describe = [&](std::string_view what) {
+    return absl::StrCat("n", raft.self().value(), " g", raft.group().value(), ": ",
+                        std::string(what), " its committed entry ", known.committed.index.value(),
+                        " of term ", known.committed.term.value());
+  };
+  if (start.generation == known.generation) {
+    verdicts_.Expect(Check::kCommittedIsKept, is_kept, [&] { return describe("truncates"); });
+  } else {
+    verdicts_.Expect(Check::kContradictedStateIsKept, is_kept && known.contradicted_by == NodeId(),
+                     [&] { return describe("installs a snapshot of a log that lacks"); });
+  }
+  known.generation = start.generation;
+  known.committed = {raft.commit(), raft.log().TermAt(raft.commit()).value_or(Term())};
+}
+
+}  // namespace quorate::sim
