@@ -47,8 +47,8 @@ jobs:
         part: [gate, nodes, disk-faults, bare-debian,
                simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, rabbitmq, slurm,
                upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, mutants,
-               simulations-soak, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak, sanitizers-soak,
-               nodes-tsan-soak, models-soak, non-unity, mutants-soak]
+               simulations-soak, beyond, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak,
+               sanitizers-soak, nodes-tsan-soak, models-soak, non-unity, mutants-soak]
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates bzip2
       - uses: actions/checkout@v7

@@ -28,6 +28,7 @@ nodes-tsan   the tests of real nodes that use most threads, under TSan
 mutants      mutants of the changed files, and a share of the others that changes with the code'
 
 soak_parts='simulations-soak  18,000 seeds of the scenario directories, and longer fuzzing
+beyond            2,000 seeds of faults beyond the fault model, judged by the weaker promise
 package-soak      the package with profile-guided builds; the one-definition rule (needs root)
 operations-soak   a backup of ten million keys, and the etcd API at the size of a large Kubernetes cluster
 applications-soak each wrong example shrinks, and each right one passes 2,000 seeds
@@ -379,6 +380,12 @@ part_simulations_soak() {
   step 'simulation: nightly, 1,000 seeds' simulate nightly 1000 "$first_seed"
   step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
   step 'simulation: outages, 4,000 seeds' simulate outages 4000 "$first_seed"
+}
+
+part_beyond() {
+  need_packages build test
+  step 'build: simulator' build_targets build sim/quorate-sim
+  step 'simulation: beyond the fault model, 2,000 seeds' simulate beyond 2000
 }
 
 # Only link-time optimisation sees two libraries define one type differently.
