@@ -78,11 +78,11 @@ for path in sys.argv[1:]: ast.parse(open(path, encoding="utf-8").read(), path)' 
 }
 
 # check_syntax SYSROOT — compiles the node's own sources with the flags of build/ and the headers in SYSROOT, without generating
-# code. Without optimisation and garbage collection, that takes a sixth less time.
+# code. Without optimisation and garbage collection, that takes a sixth less time. ccache skips the unchanged sources.
 check_syntax() (
   cd build || exit
   commands=$(ninja -t commands node/quorate-node | grep -v libquorate_proto.a.p | sed -n -e 's| -isystem/usr/| -isystem=/usr/|g' \
-    -e "s|^ccache \(.*\) -MD -MQ .* -c |\1 '--sysroot=$1' -fsyntax-only -O0 --param=ggc-min-heapsize=2097152 |p")
+    -e "s|^\(ccache .*\) -MD -MQ .* -c |\1 '--sysroot=$1' -fsyntax-only -O0 --param=ggc-min-heapsize=2097152 -c |p")
   [ -n "$commands" ] && printf '%s\n' "$commands" | xargs -d '\n' -n 1 -P "$(nproc)" sh -c
 )
 
