@@ -325,7 +325,7 @@ class RecoveringCase(DataCase):
     def test_the_recovery_resumes(self):
         self.cluster.start(NODE, 2, 3)
         old_copy.wait_for_pause(self.cluster)
-        self.assertEqual(self.cluster.events(3, 'node.old_disk'), [], 'it has noticed the copy anew')
+        self.assertEqual(self.cluster.events(3, 'node.old_disk'), [], 'it has noticed the copy again')
         self.cluster.start(NODE, 1)
         self.on_every_node(self.holds_rows)
         wait_until(lambda: health(QUORATE, self.cluster, '--safe-to-stop', 1)[0] == 0, 'node 3 has recovered')
