@@ -292,6 +292,7 @@ void Era::OnMerged(EraContext& context, WriterId origin, OriginSeq upto, Digest 
 void Era::OnLogRead(EraContext& context, WriterId origin, const OriginPlace& before,
                     const std::vector<OriginEntry>& entries) {
   if (!core_.feed.EndRead(origin, before.seq) || entries.empty()) return;
+  core_.logs.at(origin).NotePlace(before);
   MergeRead(context, {origin, before.seq}, entries);
   sender_.OnLogRead(context, core_, origin, before, entries);
 }

@@ -92,7 +92,7 @@ void LogTrimmer::TrimByCount(EraContext& context, const EraCore& core) const {
 }
 
 // A member that needs a snapshot anyway has no use for the log before it, so nothing more is kept for it.
-void LogTrimmer::TrimByBytes(EraContext& context, const EraCore& core, LogLimit limit) {
+void LogTrimmer::TrimByBytes(EraContext& context, EraCore& core, LogLimit limit) {
   if (!core.state.has_state() || core.logs.HasGap()) return;
   VersionVector unneeded;
   for (const auto& [origin, log] : core.logs.all()) {
@@ -103,11 +103,17 @@ void LogTrimmer::TrimByBytes(EraContext& context, const EraCore& core, LogLimit 
     } else {
       compactable = std::max(compactable, HeldEverywhere(core, origin));
     }
-    const OriginPlace upto = log.KnownPlaceUpTo(std::min(compactable, log.merged()));
+    compactable = std::min(compactable, log.merged());
+    const OriginPlace upto = log.KnownPlaceUpTo(compactable);
     if (upto.seq > log.dropped().seq) {
       SOMETIMES(true, "era.trimmed_for_budget");
       origins_[origin].urgent = upto;
       context.out.flush = true;
+    } else if (log.bytes() - log.BytesAfter(compactable) > log.bytes() / 8 &&
+               compactable > Next(log.dropped().seq)) {
+      // A restart has forgotten the places of the entries, and no further release may come.
+      SOMETIMES(true, "era.place_read_for_budget");
+      core.feed.StartRead(context, core.logs, origin, compactable);
     }
     OriginSeq needed = log.last().seq;
     bool leaves_peer_behind = false;

@@ -19,7 +19,7 @@ class LogTrimmer {
   void FollowMembers(const EraContext& context, const EraCore& core);
   void TrimByCount(EraContext& context, const EraCore& core) const;
   // For the node's byte budget (engine/replica/log_budget.h). The limit is for each origin's log.
-  void TrimByBytes(EraContext& context, const EraCore& core, LogLimit limit);
+  void TrimByBytes(EraContext& context, EraCore& core, LogLimit limit);
   // Compacts as far as a peer has, if the state holds that much.
   void TrimTo(EraContext& context, const LogSet& logs, WriterId origin, const OriginPlace& place);
 

@@ -140,6 +140,11 @@ OriginPlace OriginLog::KnownPlaceUpTo(OriginSeq seq) const {
   return found == checkpoints_.rend() ? dropped_ : *found;
 }
 
+void OriginLog::NotePlace(const OriginPlace& place) {
+  if (place.seq > dropped_.seq && place.seq <= durable_ && KnownPlaceUpTo(place.seq) == dropped_)
+    InsertCheckpoint(checkpoints_, place);
+}
+
 PersistSeq OriginLog::WriteOf(OriginSeq seq) const {
   REQUIRE(seq <= last_.seq);
   if (seq <= durable_) return PersistSeq();

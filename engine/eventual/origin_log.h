@@ -85,6 +85,8 @@ class OriginLog {
   }
   // The latest place up to `seq` that is known without reading the log; at least `dropped`.
   OriginPlace KnownPlaceUpTo(OriginSeq seq) const;
+  // A read has shown this place. It is kept if no earlier one is known, as after a restart.
+  void NotePlace(const OriginPlace& place);
 
   friend bool operator==(const OriginLog&, const OriginLog&) = default;
 

@@ -97,6 +97,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"era.over_quota", "a write was refused by an eventual namespace's quota"},
       {"era.own_log_is_behind", "a peer held more of a node's own log than that node did"},
       {"era.peer_holds_less", "a peer reported fewer entries than it had before"},
+      {"era.place_read_for_budget",
+       "a replica read an entry to learn where it can compact an origin log for the log budget"},
       {"era.refresh_lost_to_delete", "a refresh arrived after its key was deleted"},
       {"era.refresh_lost_to_earlier_write", "a refresh lost to a write with an earlier timestamp"},
       {"era.refreshed", "a write of an eventual era changed only an expiry time"},

@@ -48,7 +48,8 @@ def main():
     wrong += [f'{where}: reaches "{mark}", which is not in the table'
               for mark, where in reached.items() if mark not in table]
     wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in {*reached, *RETIRED}]
-    required = {mark for suite in ('smoke', 'beyond') for file in (root / 'scenarios' / suite).glob('*.json')
+    required = {mark for suite in ('smoke', 'nightly', 'beyond')
+                for file in (root / 'scenarios' / suite).glob('*.json')
                 for mark in json.loads(file.read_text(encoding='utf-8')).get('marks', {}).get('min_share', {})}
     wrong += [f'"{mark}" is in the marks.min_share of no standard scenario'
               for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE | RETIRED]
