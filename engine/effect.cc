@@ -247,6 +247,7 @@ const char* NameOf(const Input& input) {
                         [](const LinkUp&) { return "LinkUp"; },
                         [](const LinkDown&) { return "LinkDown"; },
                         [](const OldDisk&) { return "OldDisk"; },
+                        [](const ClearContradictions&) { return "ClearContradictions"; },
                         [](const FrameReceived&) { return "FrameReceived"; },
                         [](const Wakeup&) { return "Wakeup"; },
                         [](const Persisted&) { return "Persisted"; },

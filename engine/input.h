@@ -289,13 +289,17 @@ struct ChangeConfiguration {
   Index ordered_at = {};             // Configuration::ordered_at; 0: as it is
   friend bool operator==(const ChangeConfiguration&, const ChangeConfiguration&) = default;
 };
+// The operator has acknowledged the contradictions (raft/recovery.h). A leader that still shows one raises it again.
+struct ClearContradictions {
+  friend bool operator==(const ClearContradictions&, const ClearContradictions&) = default;
+};
 
 using Input =
     std::variant<LinkUp, LinkDown, FrameReceived, Wakeup, Persisted, PersistFailed, DiskSpace,
                  LogRead, OriginRead, Applied, Answered, Prepared, WasteFound, Merged,
                  SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed, GenerationSwitched,
                  ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog, LogDamaged,
-                 StateDamaged, RebuildStepDone, OldDisk>;
+                 StateDamaged, RebuildStepDone, OldDisk, ClearContradictions>;
 
 const char* NameOf(const Input& input);
 

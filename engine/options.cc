@@ -81,6 +81,8 @@ absl::Status Validate(const Options& options) {
                "must not be below election_timeout_min");
   check.Positive("resend", options.resend);
   check.Positive("request_timeout", options.request_timeout);
+  check.Demand(options.start_wait >= Duration(), "start_wait", "must not be negative");
+  check.Positive("term_stride", options.term_stride);
 
   check.Positive("max_append_entries", options.max_append_entries);
   check.Positive("max_append_bytes", options.max_append_bytes);

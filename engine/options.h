@@ -20,6 +20,9 @@ namespace quorate {
 // An entry, a message and a row of the store are read whole.
 inline constexpr std::size_t kMostValueBytes = std::size_t{8} << 20;
 
+// Each campaign moves to the next so many terms, and picks one of them at random.
+inline constexpr std::uint64_t kTermStride = 1 << 14;
+
 // How large one command may be.
 struct SizeLimits {
   std::size_t max_key_bytes = 0;
@@ -111,6 +114,9 @@ struct Options {
   Duration rebalance_every = {};  // between two rounds of leadership transfers; 0: none
   // Of the keys with undecided fallback writes and their last values, in the memory of all namespaces.
   std::size_t max_fallback_bytes = std::size_t{64} << 20;
+  // After its first link, a started node completes no majority for at most this long (engine/raft/recovery.h). >= 0
+  Duration start_wait = Seconds(5);
+  std::uint64_t term_stride = kTermStride;  // 1: campaigns skip no terms
   QUORATE_NODE_LIMITS(QUORATE_DECLARE_LIMIT)
 
   // A `log_keep` below the default asks for short logs, whatever the followers lack.

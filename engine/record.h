@@ -182,6 +182,7 @@ struct RecoveredGroup {
   LateState late = {};              // as of `applied`
   Coverage coverage = {};           // as of `applied`
   bool has_tombstones = false;      // in an eventual era
+  bool is_contradicted = false;  // an earlier boot was (raft/recovery.h); kept outside the stores
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
 
@@ -230,6 +231,7 @@ struct Recovered {
   // Of the last SetPastBoots, and then the watermark of the last boot. Empty: the store does not count writes.
   std::vector<Watermark> past_boots = {};
   std::uint32_t boot_nonce = 0;  // random; not stored
+  bool is_copy = false;  // the files are copies, until a boot has reported `Replica::has_recovered`
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

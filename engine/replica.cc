@@ -53,6 +53,7 @@ const Effects& Replica::Start(Now now) {
     raft.Start(step);
     groups_.Touch(id);
   }
+  boots_.Start(context);
   modes_.eras().StartAll(context);
   // The last boot may have ended between a snapshot of the catalogue and its last group. No replay would create that.
   if (const Raft& system = groups_.at(kSystemGroup);
@@ -87,7 +88,7 @@ MonoTime Replica::NextWakeup() const {
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
                    log_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
                    disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup(),
-                   fallback_.NextWakeup(), create_groups_at_});
+                   fallback_.NextWakeup(), boots_.NextWakeup(), create_groups_at_});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -108,11 +109,12 @@ StepContext Replica::StepAt(Now now) {
           .version = cluster_version(),
           .snapshots_open = groups_.snapshots_open(),
           .disk = disk_.notice(),
-          .is_version_stale = system.is_restored() || system.applied() < system.commit(),
+          .is_version_stale = system.recovery().is_restored() || system.applied() < system.commit(),
           .sync_wait = disk_.sync_wait(),
           .last_sync = disk_.last_sync(),
           .is_catalogue_replaying = system_.replays(),
-          .is_recovering = system.is_recovering()};
+          .is_recovering = system.recovery().may_have_forgotten(),
+          .is_waiting = boots_.is_waiting()};
 }
 
 ReplicaContext Replica::ContextOf(StepContext& step) {
@@ -149,7 +151,10 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
   const Match handlers{
       [&](const LinkUp& in) { OnLinkUp(context, in); },
       [&](const LinkDown& in) { OnLinkDown(context, in); },
-      [&](const OldDisk& in) { boots_.OnOldDisk(context, in); },
+      [&](const OldDisk&) { boots_.OnOldDisk(context); },
+      [&](const ClearContradictions&) {
+        for (auto& [group, raft] : groups_.all()) raft.ClearContradiction();
+      },
       [&](const FrameReceived& in) { OnFrame(context, in); },
       [&](const Wakeup&) { OnWakeup(context); },
       [&](const Persisted& in) { OnPersisted(context, in); },
@@ -246,13 +251,12 @@ void Replica::OnLinkUp(ReplicaContext& context, const LinkUp& up) {
     return out_.Drop(DropReason::kStaleLink);
   links_.OnLinkUp(context.step, up.peer, up.boot);
   balancer_.OnLinkUp(context.step, up.peer, up.boot);
-  const bool is_new_boot = up.boot != peers_.BootOf(up.peer);
+  boots_.OnLinkUp(context.step);
   peers_.Up(link);
   heartbeats_.OnLinkChanged(context, up.peer);
   time_.SendNotices(context, up.peer);
   modes_.eras().OnLinkUp(context, up.peer);
   for (auto& [id, raft] : groups_.all()) {
-    if (is_new_boot) raft.OnPeerBoot(up.peer);
     if (raft.leads()) {
       raft.OnLinkUp(context.step, up.peer);
       groups_.Touch(id);
@@ -549,6 +553,7 @@ void Replica::Settle(ReplicaContext& context) {
   do {
     SettleGroups(context);
     if (stopped_) return;
+    boots_.EndWaitIfDue(context);
     if (time_.Update(context, modes_.eras())) {
       if (clock().verified()) expiry_.OnClockVerified(context);
       forwarding_.OnClockChanged(context);
@@ -596,12 +601,6 @@ void Replica::DispatchEvents(ReplicaContext& context) {
     const bool ok = system_.Install(*std::exchange(events.catalogue_installed, std::nullopt));
     INVARIANT(ok);  // it was validated before the snapshot was accepted
     FollowCatalogue(context, groups_.at(kSystemGroup).log().start().entry.index);
-    // Old disks may have made the cluster forget a namespace, and it would give that ID to another one.
-    std::vector<GroupId> forgotten;
-    for (const auto& [id, raft] : groups_.all()) {
-      if (id != kSystemGroup && !catalogue().namespaces().contains(id)) forgotten.push_back(id);
-    }
-    for (const GroupId group : forgotten) RemoveGroup(context, group);
   }
   for (const auto& entries : std::exchange(events.catalogue_entries, {}))
     ApplyCatalogue(context, entries);
@@ -725,6 +724,12 @@ ClusterId Replica::cluster_id() const {
 bool Replica::MayLink() const {
   return durable_write() > PersistSeq() && !groups_.at(kSystemGroup).replays() &&
          cluster_id() == catalogue().cluster_id();
+}
+
+bool Replica::has_recovered() const {
+  return std::ranges::none_of(groups(), [](const auto& one) {
+    return one.second.recovery().may_have_forgotten() || one.second.recovery().is_restored();
+  });
 }
 
 NodeSet Replica::UnavailableMembers(MonoTime now) const {

@@ -100,8 +100,10 @@ class Replica {
   PersistSeq synced_writes() const { return boots_.SyncedWrites(durable_write()); }
   // Whether the answer to an `OldDisk` is durable, so that the links may come up.
   bool has_recorded_old_disk() const {
-    return boots_.finding() && boots_.finding()->write <= durable_write();
+    return boots_.claim_write() && *boots_.claim_write() <= durable_write();
   }
+  // Whether no group is recovering from an old disk, or still has to restart its history. It looks at every group.
+  bool has_recovered() const;
   const BootHistory& boot_history() const { return boots_; }
   // The wanted members that this node does not hear, or whose disk is stalled.
   NodeSet UnavailableMembers(MonoTime now) const;

@@ -24,7 +24,8 @@ inline constexpr ClusterVersion kClusterVersion4{4};  // release 0.3.0
 inline constexpr ClusterVersion kClusterVersion5{5};  // release 0.4.0
 inline constexpr ClusterVersion kClusterVersion6{6};  // release 0.5.0
 inline constexpr ClusterVersion kClusterVersion7{7};  // release 0.6.0; frozen, like those above
-inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion7;
+inline constexpr ClusterVersion kClusterVersion8{8};
+inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion8;
 
 // Tells apart clusters that have the same name. A cluster gets one with version 4; 0: none.
 using ClusterId = Strong<struct ClusterIdTag, std::uint64_t>;

@@ -103,16 +103,18 @@ int Password() {
 
 int RunNode(const Settings& settings, Journal& journal) {
   Supervisor supervisor;
+  BootNumber after;
   for (DamageProof proof(settings);;) {
     ShutdownTimer shutdown;
     if (proof.is_pending()) sleep(1);
     proof.BeginAttempt();
     absl::StatusOr<std::unique_ptr<Node>> node =
-        Node::Start(settings, journal, supervisor, shutdown);
+        Node::Start(settings, journal, supervisor, shutdown, after);
     if (!node.ok()) return FailToRun(journal, node.status());
     const int code = (*node)->Run(shutdown, proof);
     shutdown.Start(code == Node::kRestart ? kIoError : code);
     if (code == Node::kRestart) supervisor.Restarting();
+    after = (*node)->later_boot();
     node->reset();  // waits for the threads that use the disk
     if (code == Node::kRestart && shutdown.signal() == 0) continue;
     if (code > 0) return code;

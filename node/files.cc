@@ -116,8 +116,10 @@ absl::StatusOr<Json> ParseObject(std::string_view text, const std::string& path)
   }
 }
 
+std::string TemporaryPathOf(const std::string& path) { return path + ".new"; }
+
 bool WriteOwnFile(const std::string& path, std::string_view text, Synced synced) {
-  const std::string fresh = path + ".new";
+  const std::string fresh = TemporaryPathOf(path);
   const std::string all = absl::StrCat("crc ", Crc32c(text), "\n", std::string(text));
   const Fd file(open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
   return file.is_open() && write(file.get(), all.data(), all.size()) == std::ssize(all) &&

@@ -26,6 +26,8 @@ absl::StatusOr<nlohmann::ordered_json> ParseObject(std::string_view text, const 
 // A node's own are lines of text, led by their check value, and replaced as a whole. false: it is as it was.
 enum class Synced : bool { kNo, kYes };
 bool WriteOwnFile(const std::string& path, std::string_view text, Synced synced);
+// Where it writes first. It truncates a file that is there.
+std::string TemporaryPathOf(const std::string& path);
 // Empty: there is none. DataLoss: it is not what was written.
 absl::StatusOr<std::string> ReadOwnFile(const std::string& path);
 

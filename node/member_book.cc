@@ -14,8 +14,13 @@ std::string FileOf(const Settings& settings) { return settings.data + "/members"
 
 }  // namespace
 
-MemberBook::MemberBook(const Settings& settings, Journal& journal, BackgroundWorker& worker)
-    : settings_(settings), journal_(journal), worker_(worker), places_(settings.members) {
+MemberBook::MemberBook(const Settings& settings, bool is_restored, Journal& journal,
+                       BackgroundWorker& worker)
+    : settings_(settings),
+      journal_(journal),
+      worker_(worker),
+      places_(settings.members),
+      is_restored_(is_restored) {
   const absl::StatusOr<std::string> text = ReadOwnFile(FileOf(settings));
   if (!text.ok()) journal.Say("members.unreadable", {{"file", FileOf(settings)}});
   std::istringstream file(text.value_or(""));
@@ -42,9 +47,17 @@ void MemberBook::Take(const Known& known) {
   known_ = known;
   places_.clear();
   for (const auto& [node, place] : known) {
-    if (absl::StatusOr<Endpoint> at = ParseEndpoint(place); !place.empty() && at.ok()) {
+    const auto told = settings_.members.find(node);
+    const bool is_overridden = is_restored_ && told != settings_.members.end();
+    if (absl::StatusOr<Endpoint> at = ParseEndpoint(place);
+        !place.empty() && at.ok() && !is_overridden) {
+      if (told != settings_.members.end() && told->second != *at) {
+        journal_.Say("members.address_differs", {{"member", node.value()},
+                                                 {"recorded", Render(*at)},
+                                                 {"setting", Render(told->second)}});
+      }
       places_[node] = *std::move(at);
-    } else if (const auto told = settings_.members.find(node); told != settings_.members.end()) {
+    } else if (told != settings_.members.end()) {
       places_[node] = told->second;
     } else {
       journal_.Say("members.no_place", {{"member", node.value()}, {"setting", "members"}});
@@ -52,7 +65,8 @@ void MemberBook::Take(const Known& known) {
   }
 }
 
-bool MemberBook::Follow(const Replica& replica) {
+bool MemberBook::Follow(const Replica& replica, bool is_restored) {
+  is_restored_ = is_restored;
   const Raft* const system = replica.group(kSystemGroup);
   if (system == nullptr || !system->configuration().IsValid()) return false;  // not asked in yet
   const Configuration& now = system->configuration();

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "node/birth_file.h"
 #include "node/clocks.h"
 #include "node/descriptors.h"
 #include "node/lives.h"
@@ -42,27 +43,27 @@ Options EngineOptions(const Settings& settings) {
 }
 
 // Boots are numbered by the date, so that a disk that was put back does not give out a number again that its members know.
-Recovered NumberedByDate(Recovered recovered, Now now) {
+// After a clock that was ahead, a random step does the same.
+Recovered NumberedByDate(Recovered recovered, Now now, BootNumber after) {
   const std::uint64_t date =
       static_cast<std::uint64_t>(std::max<std::int64_t>(now.wall.ns, 0) / 1'000'000);
-  recovered.last_boot = std::max(recovered.last_boot, BootNumber(date));
+  const std::uint64_t last = std::max(recovered.last_boot, after).value();
+  recovered.last_boot = BootNumber(last <= date ? date : last + DrawRandom<std::uint16_t>());
   recovered.boot_nonce = DrawRandom<std::uint32_t>();
   return recovered;
 }
 
-bool HasRestoredGroup(const Replica& replica) {
-  return std::ranges::any_of(replica.groups(),
-                             [](const auto& one) { return one.second.is_restored(); });
-}
-
 PeerSettings PeersOf(const MemberPlaces& members, const Settings& settings, const Trust& trust,
-                     const Recovered& recovered, BootNumber boot) {
+                     const Stores& stores, BootNumber boot) {
+  const Recovered& recovered = stores.node->recovered;
   PeerSettings peers;
   peers.self = recovered.identity;
   peers.boot = boot;
   peers.link.last_boot = recovered.last_boot;
   peers.link.met = ReadLives(settings.data);
   peers.link.past_boots = recovered.past_boots;
+  peers.link.restores = stores.restored.restores;
+  peers.link.is_newcomer = !recovered.groups.back().start.configuration.IsValid();
   peers.members = members;
   peers.also = settings.members;
   peers.tls = trust.peers;
@@ -130,7 +131,7 @@ absl::StatusOr<Stores> OpenUntilProven(const Settings& settings, Journal& journa
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Journal& journal,
                                                   Supervisor& supervisor,
-                                                  const ShutdownTimer& shutdown) {
+                                                  const ShutdownTimer& shutdown, BootNumber after) {
   // Before any thread: each would take the signals.
   absl::StatusOr<Poller> poller = Poller::Make({SIGHUP});
   if (!poller.ok()) return poller.status();
@@ -154,7 +155,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   effective.engine.kv.version1_sizes = stores->version1_sizes;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
   std::unique_ptr<Node> node(new Node(effective, journal, supervisor, *std::move(poller),
-                                      *std::move(stores), *std::move(trust), ports));
+                                      *std::move(stores), *std::move(trust), ports, after));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
       node->poller_, node->client_memory_, node->context_,
       [self = node.get()] { return self->Metrics(); }, node->trust_.admin, std::move(ports.admin));
@@ -164,23 +165,22 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
 }
 
 Node::Node(const Settings& settings, Journal& journal, Supervisor& supervisor, Poller poller,
-           Stores stores, Trust trust, Ports& ports)
+           Stores stores, Trust trust, Ports& ports, BootNumber after)
     : settings_(settings),
       journal_(journal),
       supervisor_(supervisor),
       now_(ReadClocks()),
       poller_(std::move(poller)),
       stores_(std::move(stores)),
-      boot_from_(NumberedByDate(stores_.node->recovered, now_)),
+      boot_from_(NumberedByDate(stores_.node->recovered, now_, after)),
       trust_(std::move(trust)),
       users_(trust_.users),
-      members_(settings_, journal_, file_worker_),
+      members_(settings_, stores_.restored.restores > 0, journal_, file_worker_),
       disk_(settings_.data, settings_.disk_reserve_mb << 20, poller_.wake_fd()),
       log_(std::move(stores_.node->log), poller_.wake_fd()),
       flusher_(*stores_.map, settings_.map_buffer_mb << 20, poller_.wake_fd()),
       peers_(poller_, journal_, now_,
-             PeersOf(members_.places(), settings_, trust_, stores_.node->recovered,
-                     Next(boot_from_.last_boot)),
+             PeersOf(members_.places(), settings_, trust_, stores_, Next(boot_from_.last_boot)),
              std::move(ports.peers)),
       service_(EngineOptions(settings_), {}, &counters_),
       host_(boot_from_, EngineOptions(settings_),
@@ -201,7 +201,6 @@ Node::Node(const Settings& settings, Journal& journal, Supervisor& supervisor, P
   };
   service_.Attach(host_);
   service_.SetLoader(reads_.loader());
-  is_restored_ = HasRestoredGroup(host_.replica());
   clients_.SetTls(trust_.clients);
   grpc_.SetTls(trust_.clients);
   clients_.caches().send = [this](NodeId to, std::string bytes) {
@@ -221,6 +220,8 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
                                     "other machines without authentication"}});
   for (const absl::Status& defect : trust_.defects)
     journal_.Say("tls.invalid", {{"why", std::string(defect.message())}});
+  if (host_.replica().boot_history().is_copy())
+    journal_.Say("node.copied", {{"file", settings_.data + "/log/birth"}});
   credentials_.Refresh(now_);
   host_.Start(now_);
   LookAtStateStore();
@@ -228,12 +229,31 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
   clients_.Open();
   grpc_.Open();
   FollowMembers();
-  while (shutdown.signal() == 0 && !host_.stopped() && !peers_.links().is_disk_outdated() &&
-         !set_aside_.needs_restart()) {
+  while (shutdown.signal() == 0 && !host_.stopped() && !set_aside_.needs_restart()) {
     if (proof.is_pending()) FollowSuspicion(proof);
     Turn();
+    if (const std::optional<int> code = ReportOtherBoot(shutdown)) return *code;
   }
-  if (peers_.links().is_disk_outdated()) {
+  if (host_.needs_restart() || set_aside_.needs_restart()) {
+    journal_.Say("node.restarts", {{"why", "to take back a state that it could not read"}});
+    return kRestart;
+  }
+  if (!host_.stopped()) HandOver(shutdown.signal());
+  state_damage_.LogEvents();
+  if (host_.stopped()) return ReportStop(proof);
+  if (is_original_) {
+    file_worker_.Post("birth", [data = settings_.data] {
+      RenewBirthFile(data);
+      return BackgroundWorker::Completion();
+    });
+  }
+  return 0;
+}
+
+// Only a node that has found its own memory or disk to be behind refuses its directory for good.
+std::optional<int> Node::ReportOtherBoot(ShutdownTimer& shutdown) {
+  const LinkTable& links = peers_.links();
+  if (links.is_disk_outdated()) {
     shutdown.Start(kDataLost);
     RefuseFromNowOn(settings_);
     journal_.Say("node.stopped", {{"why",
@@ -243,13 +263,16 @@ int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
                                    "the manual before you replace this member"}});
     return kDataLost;
   }
-  if (host_.needs_restart() || set_aside_.needs_restart()) {
-    journal_.Say("node.restarts", {{"why", "to take back a state that it could not read"}});
-    return kRestart;
+  if (links.is_displaced()) {
+    journal_.Say("node.stopped", {{"why",
+                                   "another copy of this node is running, and its peers stay "
+                                   "linked with that one; stop it before you start this one again. "
+                                   "To rehearse a restore, mark the copies with RESTORED"}});
+    return kDataLost;
   }
-  if (!host_.stopped()) HandOver(shutdown.signal());
-  state_damage_.LogEvents();
-  return host_.stopped() ? ReportStop(proof) : 0;
+  if (links.later_boot() == BootNumber()) return std::nullopt;
+  journal_.Say("node.restarts", {{"why", "to follow a later boot that a peer has seen"}});
+  return kRestart;
 }
 
 int Node::ReportStop(DamageProof& proof) {
@@ -356,7 +379,7 @@ void Node::Turn() {
   if (std::exchange(has_sent_notice_, false)) peers_.Flush();
   UpdateLinks();
   LogClusterChanges();
-  UnmarkIfRecovered();
+  UpdateMarks();
   credentials_.Look(now_);
   alarm_log_.Look(context_, host_.replica());
   if (etcd_metrics_.IsSampleDue(now_.mono)) etcd_metrics_.SamplePeers(ReadPeerGauges(), now_.mono);
@@ -381,18 +404,24 @@ void Node::LogClusterChanges() {
       {{"wall_minus_cluster_ms", std::to_string(replica.clock().OwnError(now_).ns / 1'000'000)}});
 }
 
-void Node::UnmarkIfRecovered() {
-  if (!is_restored_ || HasRestoredGroup(host_.replica())) return;
-  is_restored_ = false;
-  journal_.Say("node.restored", {});
-  file_worker_.Post("restored", [data = settings_.data] {
-    UnmarkRestored(data);
+// Until the recovery is durable, a crash has to find the marks of a copy or a restore again.
+void Node::UpdateMarks() {
+  const Replica& replica = host_.replica();
+  if (contradictions_.Follow(replica, now_.mono)) Feed(ClearContradictions{});
+  if (is_original_ || host_.stopped()) return;
+  if (!recovered_by_ && replica.has_recovered()) recovered_by_ = replica.last_write();
+  if (!recovered_by_ || replica.durable_write() < *recovered_by_) return;
+  is_original_ = true;
+  if (stores_.restored.is_set) journal_.Say("node.restored", {});
+  file_worker_.Post("marks", [data = settings_.data, restored = stores_.restored] {
+    RenewBirthFile(data);
+    if (restored.is_set) UnmarkRestored(data, restored.restores);
     return BackgroundWorker::Completion();
   });
 }
 
 void Node::FollowMembers() {
-  if (!members_.Follow(host_.replica())) return;
+  if (!members_.Follow(host_.replica(), peers_.links().restores() > 0)) return;
   std::string now;
   for (const auto& [node, at] : members_.places())
     absl::StrAppend(&now, now.empty() ? "" : ",", node.value(), "=", Render(at));
@@ -446,7 +475,8 @@ ProcessFacts Node::ReadFacts() const {
           .certificates = credentials_.certificates(),
           .credentials_error = credentials_.error(),
           .is_cpu_starved = monitor_.loop().cpu().IsStarved(now_.mono),
-          .former_members = peers_.FormerMembers()};
+          .former_members = peers_.FormerMembers(),
+          .duplicate_nodes = peers_.DuplicateNodes()};
 }
 
 Gauges Node::ReadGauges() {
@@ -548,6 +578,11 @@ void Node::UpdateLinks() {
 }
 
 void Node::TakeFromPeers() {
+  // Once, when it joins a restored cluster. With the cluster's ID and without the count, it could never link again.
+  const std::uint32_t restores = peers_.links().restores();
+  if (std::exchange(stored_restores_, restores) != restores &&
+      !StoreRestores(settings_.data, restores))
+    Feed(PersistFailed{});
   const MonoTime until = now_.mono + kWorkAtOnce;
   while (!peers_.inbox().empty()) {
     LinkOutput output = peers_.inbox().Pop();
@@ -561,7 +596,7 @@ void Node::TakeFromPeers() {
                 Feed(down);
               },
               [this](const OldDisk& old) {
-                if (!host_.replica().boot_history().finding())
+                if (!host_.replica().boot_history().claim_write())
                   journal_.Say("node.old_disk", {{"peer", old.peer.value()},
                                                  {"boot", old.heard.boot.value()},
                                                  {"writes", old.heard.writes.value()}});
@@ -635,10 +670,15 @@ void Node::ReportBacklog() {
   if (flusher_.IsBehind() != host_.is_backlogged()) Feed(StateBacklog{!host_.is_backlogged()});
 }
 
+// An idle eventual namespace needs no leader, and its other voters may wait for seconds after their start.
 bool Node::LeadsAnything() const {
-  const GroupMap& groups = host_.replica().groups();
-  return std::any_of(groups.begin(), groups.end(), [](const auto& one) {
-    return one.second.leads() && one.second.configuration().incoming.size() > 1;
+  return std::ranges::any_of(host_.replica().groups(), [](const auto& one) {
+    const Raft& raft = one.second;
+    const auto is_successor = [&raft](NodeId voter) {
+      return voter != raft.self() && (raft.mode().mode == Mode::kStrong ||
+                                      !Contains(raft.leadership()->untrusted.all, voter));
+    };
+    return raft.leads() && std::ranges::any_of(raft.configuration().incoming, is_successor);
   });
 }
 

@@ -17,6 +17,7 @@
 #include "node/background_reads.h"
 #include "node/background_worker.h"
 #include "node/client_memory.h"
+#include "node/contradiction_file.h"
 #include "node/credential_watch.h"
 #include "node/disk_watch.h"
 #include "node/flush_trigger.h"
@@ -50,14 +51,17 @@ namespace quorate {
 
 class Node {
  public:
-  // Opens the stores and the ports; nothing is said to anybody before `Run`.
+  // Opens the stores and the ports; nothing is said to anybody before `Run`. The boot's number will exceed `after`.
   static absl::StatusOr<std::unique_ptr<Node>> Start(const Settings& settings, Journal& journal,
                                                      Supervisor& supervisor,
-                                                     const ShutdownTimer& shutdown);
+                                                     const ShutdownTimer& shutdown,
+                                                     BootNumber after);
   // Serves until a signal comes or the disk fails. Returns the process's exit code, or `kRestart`.
   int Run(ShutdownTimer& shutdown, DamageProof& proof);
   // A new node in its place would find states that this one cannot use, or may read right what this one has read wrong.
   static constexpr int kRestart = -1;
+  // Or the peers need it to have a greater boot number than this one; 0: they do not.
+  BootNumber later_boot() const { return peers_.links().later_boot(); }
   // Cancels a rebuild of the state store and the writes that it holds back, which the stores' threads would wait for.
   ~Node() { stores_.map_disk->StopRebuilding(); }
 
@@ -69,9 +73,11 @@ class Node {
     std::vector<Fd> grpc;  // empty if there is none
   };
   Node(const Settings& settings, Journal& journal, Supervisor& supervisor, Poller poller,
-       Stores stores, Trust trust, Ports& ports);
+       Stores stores, Trust trust, Ports& ports, BootNumber after);
 
   void Turn();
+  // Logs why the links keep this boot from running, and returns the result of `Run`. nullopt: they do not.
+  std::optional<int> ReportOtherBoot(ShutdownTimer& shutdown);
   // Logs why the host has stopped, and returns the result of `Run`.
   int ReportStop(DamageProof& proof);
   void FollowSuspicion(DamageProof& proof);
@@ -97,7 +103,7 @@ class Node {
   void TakeFromClients();
   void AnswerClients();
   void LogClusterChanges();
-  void UnmarkIfRecovered();
+  void UpdateMarks();
   void Work();
   void ReportBacklog();
   MonoTime NextTimer() const;
@@ -119,6 +125,7 @@ class Node {
   BackgroundWorker file_worker_{
       poller_.wake_fd()};  // updates the small files of the data directory
   MemberBook members_;
+  ContradictionFile contradictions_{settings_.data, boot_from_, journal_, file_worker_};
   DiskWatch disk_;
   ThreadedLog log_;
   MapFlusher flusher_;
@@ -152,9 +159,11 @@ class Node {
   bool logged_skew_ = false;
   bool is_repairing_log_ = false;
   bool may_have_damaged_segments_ = true;
-  bool has_sent_notice_ = false;  // in this iteration
-  bool is_restored_ = false;      // the data directory is marked so
-  bool is_known_ = false;         // the boot record is durable, and peers may hear of this node
+  bool has_sent_notice_ = false;            // in this iteration
+  std::optional<PersistSeq> recovered_by_;  // the last write of the recovery from a copy or restore
+  bool is_original_ = false;  // that write is durable, and the marks of a copy are removed
+  std::uint32_t stored_restores_ = stores_.restored.restores;
+  bool is_known_ = false;  // the boot record is durable, and peers may hear of this node
 };
 
 }  // namespace quorate

@@ -174,6 +174,7 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
   if (absl::Status admitted = CheckNotRefused(folder); !admitted.ok()) return admitted;
   const absl::Status members = ReadOwnFile(folder + "/members").status();
   if (!members.ok()) return members;
+  if (absl::Status restores = ReadRestoredMark(folder).status(); !restores.ok()) return restores;
   return text + "everything is as it was written\n";
 }
 

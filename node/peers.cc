@@ -28,6 +28,13 @@ constexpr Duration kFormerMemberTimeout = kWaitsToBeDialled * 4;
 constexpr std::size_t kMostPeers = 64;
 constexpr int kPeerSilenceSeconds = 3;
 
+// The member's address in the settings, if that differs from `at`.
+std::optional<Endpoint> OtherAddress(const PeerSettings& settings, NodeId id, const Endpoint& at) {
+  const auto also = settings.also.find(id);
+  if (also == settings.also.end() || Render(also->second) == Render(at)) return std::nullopt;
+  return also->second;
+}
+
 }  // namespace
 
 class Peers::Carrier final : public Waiter {
@@ -159,8 +166,7 @@ void Peers::Add(NodeId id, const Endpoint& at) {
                     .pause = kFirstPause};
   Peer& peer = peers_.at(id);
   if (!peer.dials) DialLater(peer);
-  const auto also = settings_.also.find(id);
-  if (also != settings_.also.end() && Render(also->second) != Render(at)) peer.other = also->second;
+  peer.other = OtherAddress(settings_, id, at);
   links_.AddPeer(now_.mono, id, fresh_);
 }
 
@@ -181,6 +187,17 @@ NodeSet Peers::FormerMembers() const {
     if (now_.mono - at < kFormerMemberTimeout) Insert(heard, node);
   }
   return heard;
+}
+
+// A connection to a machine that has just rebooted may stay open for a moment.
+NodeSet Peers::DuplicateNodes() const {
+  NodeSet nodes;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.copy_refused_first < peer.copy_refused_last - settings_.link.silence &&
+        now_.mono - peer.copy_refused_last < kFormerMemberTimeout)
+      Insert(nodes, id);
+  }
+  return nodes;
 }
 
 // Who is at another place is dialled there once its connection ends: it may have moved, or is about to.
@@ -204,6 +221,7 @@ void Peers::SetMembers(const std::map<NodeId, Endpoint>& members) {
     } else if (Render(known->second.at) != Render(at)) {
       known->second.at = at;
       known->second.number = NumericAddress(at);
+      known->second.other = OtherAddress(settings_, id, at);
       links_.AddPeer(now_.mono, id, fresh_);  // it may have been a guest
     }
   }
@@ -385,7 +403,11 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
   if (hello != nullptr && links_.IsOfFormerCluster(*hello)) {
     if (former_members_.size() == kMostPeers) former_members_.erase(former_members_.begin());
     former_members_[hello->from] = now_.mono;
-    Drop(carrier, "handshake rejected: wrong cluster; one of the two was forced from the other");
+    Drop(carrier, hello->cluster == settings_.self.cluster
+                      ? "handshake rejected: this node was started with RESTORED, and the peer "
+                        "was not; mark all nodes of a restored cluster, and no others"
+                      : "handshake rejected: wrong cluster; one of the two was forced from the "
+                        "other");
     return false;
   }
   if (hello != nullptr && !peers_.contains(hello->from) && peers_.size() < kMostPeers &&
@@ -400,6 +422,12 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
     foreign = links_.link(hello->from)->WhyForeign(*hello);
   } else if (hello != nullptr && hello->to == settings_.self.node && !links_.AdmitsGuest(*hello)) {
     foreign = RejectReason::kOtherCluster;
+  }
+  if (foreign == RejectReason::kOtherRestore) {
+    Drop(carrier,
+         "handshake rejected: the peer was started with RESTORED, and this node was not; mark all "
+         "nodes of a restored cluster, and no others");
+    return false;
   }
   if (foreign && hello->cluster == settings_.self.cluster) {
     // A member that does not know the cluster's ID yet learns from the reply which protocol to use.
@@ -418,7 +446,12 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
       hello->cluster == settings_.self.cluster && hello->to == settings_.self.node) {
     const Link& link = *links_.link(hello->from);
     const std::optional<RejectReason> past = link.IsPast(*hello);
-    if (past && past != RejectReason::kOlderAttempt) {
+    const bool is_second_copy = link.IsOfSecondCopy(now_.mono, *hello);
+    if (is_second_copy) {
+      peer->second.copy_refused_first = std::min(peer->second.copy_refused_first, now_.mono);
+      peer->second.copy_refused_last = now_.mono;
+    }
+    if (is_second_copy || (past && past != RejectReason::kOlderAttempt)) {
       carrier.out().append(EncodeFrame(link.Hello()));
       carrier.Flush();
       Drop(carrier, "another boot or incarnation of this member is already connected");
@@ -496,6 +529,7 @@ void Peers::Drop(Carrier& carrier, std::string_view why) {
   const auto peer = peers_.find(carrier.peer_);
   if (peer == peers_.end() || peer->second.carrier != &carrier) return;
   peer->second.carrier = nullptr;
+  peer->second.copy_refused_first = kNever;
   DialNext(peer->first, peer->second);
   links_.Reset(now_.mono, carrier.peer_, fresh_);
   SortOutputs();

@@ -82,6 +82,8 @@ class Peers final : public WirePort, private Waiter {
   std::size_t CountStopped() const;
   // The nodes of a former cluster (`LinkTable::IsOfFormerCluster`) that have dialled this one lately.
   NodeSet FormerMembers() const;
+  // The peers of which a second copy has kept dialling this node, while the first one stays linked.
+  NodeSet DuplicateNodes() const;
   std::uint64_t lost_frames() const { return lost_frames_; }  // for lack of room
 
  private:
@@ -98,6 +100,9 @@ class Peers final : public WirePort, private Waiter {
     DialPlan plan = {};
     bool is_resolving = false;
     bool has_refused = false;
+    // When a second copy of it was refused first and last, during the present connection.
+    MonoTime copy_refused_first = kNever;
+    MonoTime copy_refused_last = {};
   };
 
   void OnReady(Readiness ready) override;  // somebody dials

@@ -208,6 +208,15 @@ const Field kFields[] = {
      "time after which a pending request fails, either as not applied or with an unknown outcome "
      "(INDOUBT)",
      [](Settings& s) { return Place(&s.engine.request_timeout); }},
+    {"start_wait_ms",
+     "longest time after its first peer connection for which a started node completes no majority, "
+     "unless all voters are present; a disk that was rolled back is revealed meanwhile; 0 disables "
+     "this protection",
+     [](Settings& s) { return Place(&s.engine.start_wait); }},
+    {"detect_copies",
+     "recover as from an old disk if the files of the data directory are copies; turn it off only "
+     "on a file system whose birth times change by themselves",
+     [](Settings& s) { return Place(&s.detect_copies); }},
     {"max_requests",
      "maximum number of requests in flight on this node; further requests are rejected with BUSY",
      [](Settings& s) { return Place(&s.engine.max_requests); }},
@@ -216,8 +225,9 @@ const Field kFields[] = {
      "version 2 on",
      [](Settings& s) { return Place(&s.engine.kv.max_value_bytes); }},
     {"max_cluster_version",
-     "highest cluster version that this node agrees to; after every member is upgraded, 6 keeps "
-     "a rollback to release 0.5.0 possible, 5 one to 0.4.0, 4 one to 0.3.0, 3 one to 0.2.0, and 1 "
+     "highest cluster version that this node agrees to; after every member is upgraded, 7 keeps "
+     "a rollback to release 0.6.0 possible, 6 one to 0.5.0, 5 one to 0.4.0, 4 one to 0.3.0, 3 one "
+     "to 0.2.0, and 1 "
      "one to 0.1.0",
      [](Settings& s) { return Place(&s.max_cluster_version); }},
     {"snapshot_every", "number of new log entries in a namespace after which its log is compacted",

@@ -42,6 +42,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
   std::uint64_t fallback_memory_mb = Options().max_fallback_bytes >> 20;
   bool balance_leaders = true;
+  bool detect_copies = true;
   std::string map_compression = "auto";
   Duration slow_request = Milliseconds(500);  // 0: none is logged
   std::uint64_t max_cluster_version = kLatestClusterVersion.value();

@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "node/birth_file.h"
 #include "node/clocks.h"
+#include "node/contradiction_file.h"
 #include "node/descriptors.h"
 #include "node/files.h"
 #include "storage/log/segment_kv.h"
@@ -22,7 +24,6 @@ namespace quorate {
 namespace {
 
 constexpr const char* kRefused = "/REFUSED";
-constexpr const char* kRestored = "/RESTORED";
 // A flush has a batch for each pinned view since the last one. Small ones share a file.
 constexpr std::size_t kMinSstBytes = std::size_t{1} << 20;
 
@@ -37,7 +38,8 @@ absl::Status Init(const Settings& settings, bool is_newcomer) {
   if (error) return StatusOfPath(data, error);
   const absl::StatusOr<bool> holds = HoldsSegments(data + "/log");
   if (!holds.ok()) return holds.status();
-  for (const char* const former : {"/members", "/lives", "/limits"}) {
+  for (const char* const former :
+       {"/members", "/lives", "/limits", "/restores", "/log/birth", "/CONTRADICTED"}) {
     if (!*holds) std::filesystem::remove(data + former, error);
   }
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");
@@ -316,23 +318,14 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings, Damage damage,
   }
   if (!status.ok()) return status;
   stores.log_damage = stores.log_kv->damage();
-  if (std::error_code error; std::filesystem::exists(data + kRestored, error)) {
-    MarkGroupsRestored(stores.node->recovered, *stores.map, settings.engine.kv);
-  } else if (error) {
-    return StatusOfPath(data + kRestored, error);
-  }
+  const absl::StatusOr<RestoredMark> restored = ReadRestoredMark(data);
+  if (!restored.ok()) return restored.status();
+  stores.restored = *restored;
+  Recovered& recovered = stores.node->recovered;
+  if (restored->is_set) MarkGroupsRestored(recovered, *stores.map, settings.engine.kv);
+  recovered.is_copy = settings.detect_copies && !restored->is_set && IsCopiedDirectory(data);
+  if (absl::Status read = ReadContradictions(data, recovered); !read.ok()) return read;
   return stores;
-}
-
-absl::Status MarkRestored(const std::string& data) {
-  if (std::ofstream(data + kRestored)) return absl::OkStatus();
-  const std::error_code error = LastSystemError();
-  return StatusOfPath(data + kRestored, error);
-}
-
-void UnmarkRestored(const std::string& data) {
-  if (std::error_code error; std::filesystem::remove(data + kRestored, error))
-    SyncDirectoryAndParents(data).IgnoreError();
 }
 
 void RefuseFromNowOn(const Settings& settings) {

@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "node/damage_proof.h"
+#include "node/restored_mark.h"
 #include "node/set_aside.h"
 #include "node/settings.h"
 #include "storage/recovery/recovery.h"
@@ -34,6 +35,7 @@ struct Stores {
   absl::Status map_damage;  // for which the state store was set aside
   std::string map_set_aside_as;
   SetAsideReport set_aside;
+  RestoredMark restored;
 };
 
 absl::Status InitStores(const Settings& settings);
@@ -53,9 +55,6 @@ void ShareCacheWithIndexes(const Settings& settings, Stores& stores);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);
 absl::Status CheckNotRefused(const std::string& data);
-// The file DATA/RESTORED: the whole cluster was restored from copies (`RecoveredGroup::is_restored`).
-absl::Status MarkRestored(const std::string& data);
-void UnmarkRestored(const std::string& data);
 
 // The map of a data folder, whose files are only read: what is written to it stays in memory.
 struct UntouchedMap {

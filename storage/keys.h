@@ -42,6 +42,8 @@ inline constexpr std::uint8_t kVersion5LogFormat = 5;
 inline constexpr std::uint8_t kVersion6LogFormat = 6;
 // From cluster version 7: counts of writes, the recovery flag of the hard state, and a log for each boot.
 inline constexpr std::uint8_t kVersion7LogFormat = 7;
+// The same layout, from cluster version 8. Release 0.6.0 refuses it.
+inline constexpr std::uint8_t kVersion8LogFormat = 8;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,

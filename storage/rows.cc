@@ -51,7 +51,7 @@ std::optional<IdentityRow> DecodeIdentity(std::string_view content) {
   IdentityRow row;
   row.format = in.U8();
   if (!in.ok()) return std::nullopt;
-  if (row.format < kStoreFormat || row.format > kVersion7LogFormat) return row;
+  if (row.format < kStoreFormat || row.format > kVersion8LogFormat) return row;
   row.identity.cluster = in.U64();
   row.identity.node = NodeId(in.U32());
   row.identity.incarnation = Incarnation(in.U32());

@@ -69,7 +69,9 @@ struct ProcessFacts {
   std::vector<Certificate> certificates = {};  // those in use
   std::string credentials_error = {};          // why the files would not do for the next start
   bool is_cpu_starved = false;
-  NodeSet former_members = {};  // running nodes of the cluster that this one was forced from
+  NodeSet former_members =
+      {};  // running nodes of the cluster that this one was forced or restored from
+  NodeSet duplicate_nodes = {};  // peers of which a second copy keeps dialling this node
 };
 
 }  // namespace quorate

@@ -30,8 +30,8 @@ struct GroupStatus {
   Index applied;
   Mode mode = Mode::kStrong;
   bool leads = false;
-  bool is_loading = false;  // it replays its log, or is being repaired
-  bool is_being_repaired = false;
+  bool is_loading = false;         // it replays its log, or is being repaired
+  bool is_being_repaired = false;  // or refuses clients because of an old disk
 };
 
 // Whether the state of this node's replica can be trusted.
@@ -62,6 +62,7 @@ struct GroupDetails : GroupStatus {
   std::size_t voters_in_reach = 0;  // heard recently, including this node
   // This node hears a majority, and either leads a quorum that can take its entries or is connected to the leader.
   bool has_quorum = false;
+  bool is_waiting = false;                     // since its start, so it completes no majority yet
   std::vector<FollowerStatus> followers = {};  // if this node leads
 };
 

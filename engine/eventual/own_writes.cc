@@ -97,6 +97,7 @@ void OwnWrites::StartQueued(EraContext& context, EraCore& core) {
   stamp_at_ = kNever;
   if (!Contains(context.voters, core.self)) return RefuseQueued(context, EraRefusal::kNoVoter);
   if (core.fence.is_fenced()) return RefuseQueued(context, EraRefusal::kSwitching);
+  if (context.may_have_forgotten) return RefuseQueued(context, EraRefusal::kNotReady);
   const Duration unverified = context.verified ? Duration() : verified_by_ - context.now;
   std::erase_if(queued_, [&](const EraWrite& write) {
     const bool is_ready =

@@ -114,7 +114,9 @@ AlarmCases FindDivergedReplicas(const Observed& seen) {
 
 AlarmCases FindLeaderlessGroups(const Observed& seen) {
   AlarmCases cases = InGroups(seen, [&](const Raft& raft) {
-    return seen.health.IsLeaderless(seen.replica, raft, seen.now.mono);
+    // The alarm `contradicted` names the cause.
+    return !raft.recovery().IgnoresLeaderOf(raft.term()) &&
+           seen.health.IsLeaderless(seen.replica, raft, seen.now.mono);
   });
   for (AlarmCase& one : cases)
     one.age = seen.health.catch_up().LeaderlessFor(one.group.value_or(GroupId()), seen.now.mono);
@@ -282,22 +284,48 @@ AlarmCases FindFutureTimestamps(const Observed& seen) {
 // A recovery usually takes a moment, so the alarm stays on for long enough to be scraped.
 AlarmCases FindOldDisk(const Observed& seen) {
   constexpr Duration kLeastTime = Seconds(10);
+  const BootHistory& boots = seen.replica.boot_history();
   const auto recovering = std::ranges::count_if(seen.replica.groups(), [](const auto& one) {
     const Raft& raft = one.second;
-    return raft.is_recovering() && raft.configuration().IsMember(raft.self());
+    return raft.recovery().may_have_forgotten() && raft.configuration().IsMember(raft.self());
   });
-  if (recovering > 0)
-    return {{.detail = absl::StrCat("this node completes no majority yet in ", recovering, " of ",
-                                    seen.replica.groups().size(), " Raft groups"),
-             .effects = kWeakensQuorum}};
-  const auto& finding = seen.replica.boot_history().finding();
-  return OnNode(finding && seen.now.mono - finding->at < kLeastTime, "the recovery has ended");
+  if (recovering == 0) {
+    return OnNode(boots.found_old_at() && seen.now.mono - *boots.found_old_at() < kLeastTime,
+                  "the recovery has ended");
+  }
+  std::string detail = absl::StrCat("this node is still recovering in ", recovering, " of ",
+                                    seen.replica.groups().size(), " Raft groups");
+  if (boots.is_copy() && !boots.claim_write()) {
+    detail +=
+        "; its files are copies. If they were only moved, and nothing was restored, delete "
+        "DATA/log/birth and restart it";
+  }
+  return {{.detail = std::move(detail), .effects = kWeakensQuorum}};
+}
+
+AlarmCases FindContradictions(const Observed& seen) {
+  AlarmCases cases;
+  for (const auto& [group, raft] : seen.replica.groups()) {
+    if (!raft.recovery().is_contradicted()) continue;
+    const bool refuses = raft.refuses_clients();
+    cases.push_back(
+        {.group = group,
+         .detail = refuses ? "this replica refuses clients" : "this replica serves again",
+         .effects = refuses ? unsigned{kStopsServing | kWeakensQuorum} : unsigned{kOnlyWarns}});
+  }
+  return cases;
+}
+
+AlarmCases FindDuplicateNodes(const Observed& seen) {
+  const NodeSet& nodes = seen.process.duplicate_nodes;
+  return OnNode(!nodes.empty(), absl::StrCat("two copies of ", ListOfNodes(nodes), " are running"));
 }
 
 AlarmCases FindDoubtedWrites(const Observed& seen) {
   constexpr Duration kTime = Seconds(3600);
   return InGroups(seen, [&](const Raft& raft) {
-    return raft.writes_doubted_at() && seen.now.mono - *raft.writes_doubted_at() < kTime;
+    const std::optional<MonoTime> since = raft.recovery().writes_doubted_at();
+    return since && seen.now.mono - *since < kTime;
   });
 }
 
@@ -445,6 +473,13 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"snapshot_space_low", kBlocksRestart, FindSnapshotsWithoutSpace,
      "enlarge the disk of DATA/map or delete keys: this node could not catch up from a snapshot"},
+
+    {"contradicted", kOnlyWarns, FindContradictions,
+     "a leader has lost committed writes that this node holds; keep its data directory, and follow "
+     "disaster-recovery.md before you delete DATA/CONTRADICTED"},
+
+    {"duplicate_node", kOnlyWarns, FindDuplicateNodes,
+     "stop the copy that is not the member; the log event peer.connection_ended has its address"},
 };
 
 }  // namespace

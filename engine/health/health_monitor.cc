@@ -22,6 +22,11 @@ bool HasWrittenAhead(const Replica& replica, GroupId group, MonoTime now) {
                  DateOfMillis(replica.clock().ReadTimeAt(now)), replica.options().era.clock);
 }
 
+const char* WhyOldDisksStopService(const Raft& raft) {
+  if (raft.recovery().may_have_forgotten()) return "recovering from an old disk";
+  return raft.recovery().is_contradicted() && raft.refuses_clients() ? "contradicted" : nullptr;
+}
+
 }  // namespace
 
 const char* NameOf(ReplicaHealth health) {
@@ -93,6 +98,7 @@ const char* HealthMonitor::WhyNotReady(const Replica& replica, GroupId group, Mo
   if (replica.removal().is_removed()) return "removed from the cluster";
   const Raft* const raft = replica.group(group);
   if (raft == nullptr || !raft->configuration().IsValid()) return "no replica yet";
+  if (const char* const why = WhyOldDisksStopService(*raft)) return why;
   if (replica.fallback().StatusOf(group).phase == FallbackPhase::kActive) return nullptr;
   const Freshness freshness = catch_up_.FreshnessOf(group);
   if (freshness == Freshness::kNeedsSnapshot) return NameOf(freshness);
@@ -105,7 +111,10 @@ const char* HealthMonitor::WhyNotReady(const Replica& replica, GroupId group, Mo
   if (IsStalled(replica, *raft, now)) return "makes no progress";
   if (raft->replays()) return "replaying the log";
   if (HasWrittenAhead(replica, group, now)) return kHasFutureTimestamps;
-  return freshness == Freshness::kCaughtUp ? nullptr : NameOf(freshness);
+  if (freshness != Freshness::kCaughtUp) return NameOf(freshness);
+  // A rolling restart stops the next node once this one is ready.
+  const bool is_needed = raft->recovery().is_waiting() && raft->mode().mode == Mode::kStrong;
+  return is_needed ? "waiting after its start" : nullptr;
 }
 
 // After a partition every node lags at once, so a lag counts only after a boot.
@@ -117,6 +126,7 @@ const char* HealthMonitor::WhyNotReadyForEventual(const Replica& replica, GroupI
   if (group != kSystemGroup && raft->mode().mode == Mode::kStrong) return nullptr;
   if (raft->replays()) return "replaying the log";
   if (group != kSystemGroup) {
+    if (const char* const why = WhyOldDisksStopService(*raft)) return why;
     const Era* const era = replica.era(group);
     if (era == nullptr || !era->state().is_ready() || era->state().has_diverged()) return "loading";
     if (!Contains(raft->configuration().incoming, replica.self())) return "not a voter";

@@ -32,7 +32,7 @@ bool ExpectsLeader(const Replica& replica, const Raft& raft, MonoTime now) {
 // Unlike readiness, this tolerates a replica that is merely behind: its clients only wait longer.
 bool IsUsable(const Replica& replica, const HealthMonitor& health, const Raft& raft, MonoTime now) {
   return health.catch_up().FreshnessOf(raft.group()) != Freshness::kNeedsSnapshot &&
-         !raft.replays() && !health.IsStalled(replica, raft, now);
+         !raft.replays() && !raft.refuses_clients() && !health.IsStalled(replica, raft, now);
 }
 
 }  // namespace
@@ -58,7 +58,7 @@ Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group
     return {};
   // The timer also fires on a minority node, which should not attract the clients of a healthy majority.
   if (const FallbackStatus fallback = replica.fallback().StatusOf(group);
-      fallback.phase == FallbackPhase::kActive)
+      fallback.phase == FallbackPhase::kActive && !raft->refuses_clients())
     return {fallback.is_manual ? replica.self() : NodeId(), false, true};
   const bool is_usable = IsUsable(replica, health, *raft, now);
   const NodeId leader = LiveLeader(replica, *raft, now);

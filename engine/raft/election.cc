@@ -51,13 +51,12 @@ void Raft::OnVoteRequest(StepContext& context, NodeId from, const VoteRequest& r
     Send(context, from, reply);
   };
   const bool up_to_date =
-      (request.kind == VoteKind::kSurvivorVote && needs_state_) ||
       request.last.term > log_.last().term ||
       (request.last.term == log_.last().term && request.last.index >= log_.last().index);
 
   // Whoever hears from a leader takes part in no other's election, and does not even take the term. The
   // leader's own new campaign is no disturbance (hashicorp/raft #74); one that a leader ordered passes.
-  if (request.kind < VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
+  if (request.kind != VoteKind::kTransferVote && HasLiveLeader(context) && leader_ != from) {
     SOMETIMES(request.kind == VoteKind::kPreVote, "prevote.refused_for_leader");
     refuse(DropReason::kHasLeader);
     if (request.term >= hard_.term && configuration().IsVoter(from) &&
@@ -109,7 +108,7 @@ void Raft::OnVoteReply(StepContext& context, NodeId from, const VoteReply& reply
   }
   if (!Contains(candidacy->granted, from)) {
     Insert(reply.granted ? candidacy->granted : candidacy->refused, from);
-    if (reply.is_recovering) Insert(candidacy->recovering, from);
+    candidacy->untrusted.Note(from, Untrusted::FlagsOf(reply));
   }
   CountVotes(context);
 }
@@ -133,8 +132,9 @@ void Raft::CountVotes(StepContext& context) {
     if (Contains(candidacy.granted, voter)) return Ballot::kYes;
     return Contains(candidacy.refused, voter) ? Ballot::kNo : Ballot::kMissing;
   };
-  // A recovering candidate needs all voters, because it may have led this term before.
-  const NodeSet distrusted = is_recovering() ? configuration().Members() : candidacy.recovering;
+  // An untrusted candidate needs all voters, because it may have led this term before.
+  const NodeSet distrusted =
+      recovery_.is_trusted() ? candidacy.untrusted.all : configuration().Members();
   const VoteResult result = Tally(configuration(), ballot, distrusted);
   switch (result) {
     case VoteResult::kPending:
@@ -169,12 +169,13 @@ void Raft::OnLeaderLinkDown(const StepContext& context) {
 
 // A replica that cannot apply leaves elections to the others. If none of them wins, it may hold the only log that can: it
 // then campaigns, but leads only to replicate that log and to transfer leadership.
-// So does a recovering node that has learners, until it meets a leader. They may have become voters since its copy, and all its
-// voters may be as old.
-bool Raft::DefersCampaign(const Options& options) {
-  const bool defers =
-      needs_state_ || (is_recovering() && !has_had_leader_ && !configuration().learners.empty());
-  if (!defers || deferred_campaigns_ == options.max_deferred_campaigns) return false;
+// A recovering node first gives the members that its copy does not know the time to reach it.
+bool Raft::DefersCampaign(const StepContext& context) {
+  const Options& options = context.options;
+  if (recovery_.is_recovering() &&
+      context.now.mono - context.clock.started_at() < options.start_wait)
+    return true;
+  if (!needs_state_ || deferred_campaigns_ == options.max_deferred_campaigns) return false;
   ++deferred_campaigns_;
   return true;
 }
@@ -211,7 +212,8 @@ void Raft::NoteElection(StepContext& context, VoteKind kind, NodeId candidate) {
 
 void Raft::OnTimeoutNow(StepContext& context, NodeId from) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
-  if (needs_state_ || is_recovering()) return context.out.Drop(DropReason::kNotPromotable);
+  if (!MayFollow(context, {})) return;
+  if (needs_state_ || !recovery_.is_trusted()) return context.out.Drop(DropReason::kNotPromotable);
   if (!Promotable() || context.disk_stalled) return context.out.Drop(DropReason::kNotPromotable);
   HeardFromLeader(context, from);
   BecomeCandidate(context, VoteKind::kTransferVote);
@@ -250,7 +252,8 @@ void Raft::OnLeaderTimer(StepContext& context) {
     const bool is_leaving =
         configuration().IsVoter(peer.node) && !Contains(configuration().incoming, peer.node);
     return peer.state == ProgressState::kSnapshot ||
-           ((is_leaving || Contains(leader.recovering, peer.node)) && CouldTakeOver(context, peer));
+           ((is_leaving || Contains(leader.untrusted.all, peer.node)) &&
+            CouldTakeOver(context, peer));
   };
   if (needs_state_ && now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
       BestTarget(context, leader) == NodeId() &&
@@ -275,7 +278,7 @@ bool Raft::StartTransfer(StepContext& context, NodeId target) {
   const Progress* peer = progress(target);
   if (peer == nullptr || !CouldTakeOver(context, *peer) || !IsInContact(context, *peer))
     return false;
-  if (Contains(leader->recovering, target)) return false;
+  if (Contains(leader->untrusted.all, target)) return false;
   leader->transfer = {.target = target,
                       .give_up_at = context.now.mono + context.options.election_timeout_max};
   return true;
@@ -299,7 +302,7 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
     if (!Contains(configuration().incoming, peer.node)) continue;
     // It has answered in this leadership, is there, and has space itself as far as known.
     if (peer.match == Index() || !IsInContact(context, peer) || peer.paused_until) continue;
-    if (!CouldTakeOver(context, peer) || Contains(leader.recovering, peer.node)) continue;
+    if (!CouldTakeOver(context, peer) || Contains(leader.untrusted.all, peer.node)) continue;
     if (peer.node == leader.failed_target && context.now.mono < leader.failed_until) continue;
     const auto rank = [&](const Progress& one) {
       return std::tuple(!one.lacks_space, -static_cast<int>(context.peers.DiskOf(one.node)),

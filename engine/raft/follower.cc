@@ -6,10 +6,23 @@
 #include "engine/raft/raft.h"
 
 namespace quorate {
+namespace {
+
+// The request's last entry up to `index`, or else the one before its first.
+EntryId LastUpTo(const AppendRequest& request, Index index) {
+  const Index at = std::min(request.prev.index + Count(request.entries.size()), index);
+  if (at <= request.prev.index) return request.prev;
+  return {at, request.entries[(at - request.prev.index).value() - 1].term};
+}
+
+}  // namespace
 
 void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendRequest& request) {
   if (leads())
     return context.out.Drop(DropReason::kNotInThisRole);  // a second leader of my term: a lie
+  if (request.prev.index == Index() && request.prev.term != Term())
+    return context.out.Drop(DropReason::kMalformed);
+  if (!MayFollow(context, LastUpTo(request, commit_))) return;
   HeardFromLeader(context, from);
   if (IsUnborn())
     return Send(context, from,
@@ -33,7 +46,6 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
          after);
   };
 
-  if (ContradictsCommitted(request)) return OnCommittedEntriesLost(context);
   // What is committed here is the leader's too; only what lies behind it is looked at.
   if (last_sent <= commit_) return accept();
   Index first = Next(request.prev.index);
@@ -42,8 +54,6 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
     entries = entries.subspan((commit_ - request.prev.index).value());
     first = Next(commit_);
   } else if (!log_.Holds(request.prev)) {
-    // The leader would go back, and at once send the contradicting entries again.
-    if (has_lost_branch_ && needs_state_) return context.out.Drop(DropReason::kMalformed);
     const EntryId hint =
         log_.Agreement(request.prev.index > log_.last().index
                            ? EntryId{log_.last().index, request.prev.term}
@@ -132,6 +142,7 @@ void Raft::DiscardUncommitted(StepContext& context, Index from) {
 // Says nothing unless this very entry is here: the prefix below it is then the leader's.
 void Raft::OnCommitNotice(StepContext& context, NodeId from, const CommitNotice& notice) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
+  if (!MayFollow(context, notice.entry)) return;
   HeardFromLeader(context, from);
   if (log_.Holds(notice.entry)) AdvanceCommit(context, notice.entry.index);
 }
@@ -146,34 +157,38 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
         DropReason::kStaleTerm);  // answered all the same: the sender must learn the term
   } else {
     if (item.term > hard_.term) BecomeFollower(context, item.term, from);
+    if (!MayFollow(context, item.commit)) return;
     HeardFromLeader(context, from);
     if (log_.Holds(item.commit)) AdvanceCommit(context, item.commit.index);
-    if (item.ends_recovery) EndRecoveryAt(context, item.commit.index);
+    if (item.ends_recovery && commit_ >= item.commit.index)
+      recovery_.OnBarrierCommitted(item.commit.index);
     // Again and again: what was sent may be lost, and who sent it gone.
     const bool comes =
         incoming_ && (incoming_->phase > InstallPhase::kWaiting ||
                       (incoming_->phase == InstallPhase::kWaiting && incoming_->from == from));
-    if (needs_state_ && !comes) RequestSnapshot(context, from);
+    if (needs_state_ && !comes && !recovery_.is_contradicted())
+      Answer(context, from, {}, SnapshotVerdict::kNeeds);
     quorum_lacks_space_ = item.lacks_space;
     rests = log_.last() == item.commit && !needs_state_ && !incoming_ && !lacks_space &&
-            !is_recovering();
+            recovery_.is_trusted();
     asleep_ = item.sleeps && rests;
     if (asleep_) election_deadline_ = kNever;
   }
-  context.out.events.heartbeat_answers.push_back({.to = from,
-                                                  .after = hard_write_,
-                                                  .item = {.group = group_,
-                                                           .term = hard_.term,
-                                                           .counter = item.counter,
-                                                           .follows = !stale,
-                                                           .rests = rests,
-                                                           .lacks_space = lacks_space,
-                                                           .is_recovering = is_recovering()}});
+  const HeartbeatReplyItem reply{
+      .group = group_,
+      .term = hard_.term,
+      .counter = item.counter,
+      .follows = !stale,
+      .rests = rests,
+      .lacks_space = lacks_space,
+      .is_recovering = recovery_.is_recovering(),
+      .is_waiting = recovery_.is_waiting() && context.version >= kClusterVersion8};
+  context.out.events.heartbeat_answers.push_back({.to = from, .after = hard_write_, .item = reply});
 }
 
 void Raft::SetCommit(Index to) {
   commit_ = to;
-  is_restored_ = is_restored_ && log_.TermAt(to) != hard_.term;
+  if (recovery_.is_restored() && log_.TermAt(to) == hard_.term) recovery_.OnHistoryRestarted();
 }
 
 // Never falls, whatever an old message says.

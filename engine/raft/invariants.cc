@@ -1,6 +1,7 @@
 // What holds of a group after every step, and how it is written out.
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
@@ -18,13 +19,15 @@ void Raft::CheckInvariants() const {
   INVARIANT(log_.cached_from() <= Next(log_.last().index));
   INVARIANT(configurations_.empty() || configurations_.back().index <= log_.last().index);
   INVARIANT(configurations_.empty() || configurations_.front().index > log_.start().entry.index);
+  INVARIANT(!hard_.is_recovering || recovery_.may_have_forgotten());
+  INVARIANT(!recovery_.is_contradicted() || !incoming_ || switching);
   const Leader* leader = leadership();
   INVARIANT(!asleep_ || leader != nullptr ||
             (role() == Role::kFollower && election_deadline_ == kNever));
   if (leader == nullptr) return;
   INVARIANT(hard_.vote == self_);
   INVARIANT(leader_ == self_);
-  INVARIANT(!is_recovering() || Contains(leader->recovering, self_));
+  INVARIANT(recovery_.is_trusted() || Contains(leader->untrusted.all, self_));
   INVARIANT(!incoming_);
   INVARIANT(leader->barrier <= log_.last().index);
   for (const Progress& peer : leader->peers) {
@@ -58,7 +61,7 @@ Digest Raft::StateDigest() const {
   Fold(digest, static_cast<std::uint64_t>(election_deadline_.ns));
   Fold(digest, incoming_ ? incoming_->next_chunk + 1 : 0);
   Fold(digest, asleep_ ? 1 : 0);
-  if (is_recovering()) Fold(digest, 1);
+  Fold(digest, std::to_underlying(recovery_.stage()));
   if (const Leader* leader = leadership(); leader != nullptr) {
     Fold(digest, leader->last_counter.value());
     Fold(digest, leader->proposals.size());
@@ -82,7 +85,9 @@ std::string Raft::Render() const {
       log_.last().index.value(), "@", log_.last().term.value(),
       "] durable=", log_.durable().value(), " commit=", commit_.value(),
       " applied=", applied_.index.value(), " ", quorate::Render(configuration()));
-  if (is_recovering()) absl::StrAppend(&out, " recovering");
+  if (recovery_.may_have_forgotten()) absl::StrAppend(&out, " recovering");
+  if (recovery_.is_waiting()) absl::StrAppend(&out, " waiting");
+  if (recovery_.is_contradicted()) absl::StrAppend(&out, " contradicted");
   if (incoming_)
     absl::StrAppend(&out, " incoming=", incoming_->name.entry.index.value(), "/",
                     incoming_->next_chunk);
@@ -92,7 +97,7 @@ std::string Raft::Render() const {
     absl::StrAppend(&out, " n", peer.node.value(), ":", NameOf(peer.state), " ", peer.match.value(),
                     "/", peer.next.value(), " inflight=", peer.in_flight.size(),
                     peer.probe_sent && peer.state == ProgressState::kProbe ? " paused" : "",
-                    Contains(leader->recovering, peer.node) ? " recovering" : "");
+                    Contains(leader->untrusted.all, peer.node) ? " untrusted" : "");
   }
   return out;
 }

@@ -50,9 +50,8 @@ bool Raft::VotedUntilNow() const {
 // (1 2 3) and the learner 4, node 1 appends (1 2 3 4) and sends it to nobody; 2, elected by 3, sends its barrier to 4
 // alone and dies. Now 1 needs 4, whose log is longer; 3 needs 1, whose log is longer; and nobody but 4 can lead. It
 // campaigns by the configuration that it has, does not count itself, and makes way once its barrier is committed.
-// So does a node that has left: the remaining voters may return from old disks that lack the change, and then need its vote.
 void Raft::NoteShorterLog() {
-  if (!configuration().IsVoter(self_)) is_counted_on_ = true;
+  if (Contains(configuration().learners, self_)) is_counted_on_ = true;
 }
 
 bool Raft::InContactWithQuorum(const StepContext& context, const Configuration& of) const {
@@ -61,7 +60,7 @@ bool Raft::InContactWithQuorum(const StepContext& context, const Configuration& 
     const Progress* peer = progress(voter);
     return peer != nullptr && IsInContact(context, *peer);
   };
-  return IsQuorum(of, is_in_contact, leadership()->recovering);
+  return IsQuorum(of, is_in_contact, leadership()->untrusted.all);
 }
 
 // Whether a majority of `voters` is known to acknowledge entries. A new leader assumes contact with every peer, so only a
@@ -81,9 +80,9 @@ bool Raft::CanRelyOn(const StepContext& context, const NodeSet& voters) const {
            context.peers.DiskOf(voter) != DiskCondition::kStalled;
   };
   const Configuration next = ConfigurationOf(voters);
-  const NodeSet& recovering = leadership()->recovering;
-  return IsQuorum(next, works, recovering) ||
-         (IsQuorum(next, replies, recovering) && !IsQuorum(configuration(), works));
+  const NodeSet& untrusted = leadership()->untrusted.all;
+  return IsQuorum(next, works, untrusted) ||
+         (IsQuorum(next, replies, untrusted) && !IsQuorum(configuration(), works));
 }
 
 // Of the system group at a node that was asked in and has no catalogue yet: not even the beginning is there, so that no entry

@@ -69,9 +69,8 @@ const char* NameOf(SnapshotVerdict verdict) {
     case SnapshotVerdict::kNoSpace:
       return "no-space";
     case SnapshotVerdict::kNeeds:
+    case SnapshotVerdict::kNeedsAfterLoss:
       return "needs";
-    case SnapshotVerdict::kLostBranch:
-      return "lost-branch";
     case SnapshotVerdict::kTooOld:
       return "too-old";
   }
@@ -113,7 +112,8 @@ std::string Show(const EraMessage& message) {
 
 std::string TermOf(Term term) { return absl::StrCat(" t", term.value()); }
 std::string TermOfReply(const auto& reply) {
-  return TermOf(reply.term) + (reply.is_recovering ? " recovering" : "");
+  return TermOf(reply.term) + (reply.is_recovering ? " recovering" : "") +
+         (reply.is_waiting ? " waiting" : "");
 }
 
 std::string Fields(const Message& message) {

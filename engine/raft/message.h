@@ -4,7 +4,7 @@
 //   term in the group; what replicas of an eventual era say has none, nor have inspections. Sender, boot and link session travel in
 //   the frame around a message and are judged before the engine sees it; the group stands in `PeerMessage`.
 // Invariants: a reply repeats what identifies its request (campaign, prev index, read id, snapshot name).
-//   A reply that can count towards a quorum has `is_recovering` from its sender's hard state.
+//   A reply that can count towards a quorum says whether its sender is recovering, or from cluster version 8 on, waiting (recovery.h).
 // Source: Raft dissertation figures 3.1, 3.9, 5.3, 6.4; pre-vote 9.6; transfer 3.10.
 #pragma once
 #include <variant>
@@ -21,9 +21,7 @@ enum class VoteKind : std::uint8_t {  // stored: do not renumber
   kPreVote = 1,
   kVote = 2,
   kTransferVote = 3,  // ordered by the leader: passes leader stickiness
-  // The leader's log contradicts the candidate's committed entries, and its state cannot replace the candidate's. It passes leader
-  // stickiness, and a voter that needs a state grants it whatever its log. Needs cluster version 7.
-  kSurvivorVote = 4,
+  kSurvivorVote = 4,  // sent only by release 0.6.0, and treated as kVote
 };
 
 struct VoteRequest {
@@ -43,6 +41,7 @@ struct VoteReply {
   bool granted = false;
   DropReason reason = DropReason::kCount_;  // why not; kCount_ when granted
   bool is_recovering = false;
+  bool is_waiting = false;
   friend bool operator==(const VoteReply&, const VoteReply&) = default;
 };
 
@@ -68,6 +67,7 @@ struct AppendReply {
   Index prev;    // kMismatch: the request's prev.index, repeated
   EntryId hint;  // kMismatch: an upper bound of where the logs can agree, and the term found there
   bool is_recovering = false;
+  bool is_waiting = false;
   friend bool operator==(const AppendReply&, const AppendReply&) = default;
 };
 
@@ -88,7 +88,7 @@ struct HeartbeatItem {
   bool lacks_space =
       false;  // no quorum has disk space, so writes are refused; from cluster version 3
   bool ends_recovery =
-      false;  // `commit` covers an entry that was appended for the receiver's recovery
+      false;  // `commit` covers an entry that was appended for the receiver's recovery or wait
   friend bool operator==(const HeartbeatItem&, const HeartbeatItem&) = default;
 };
 // One message a peer for all the groups that the sender leads; judged and answered per group.
@@ -108,6 +108,7 @@ struct HeartbeatReplyItem {
   bool rests = false;        // and nothing of the group is under way there: it may sleep
   bool lacks_space = false;  // on the replier's disk; from cluster version 3
   bool is_recovering = false;
+  bool is_waiting = false;
   friend bool operator==(const HeartbeatReplyItem&, const HeartbeatReplyItem&) = default;
 };
 struct HeartbeatReply {
@@ -137,18 +138,18 @@ enum class SnapshotVerdict : std::uint8_t {  // stored: do not renumber
       2,  // installed, or not needed: everything up to `match` is the leader's and durable here
   kStaleTerm = 3,
   kNoSpace = 4,
-  kTooOld = 5,  // it does not go on from there: send a later state
-  kNeeds = 6,   // its own is spoiled: send one, though its log lacks nothing
-  // `kNeeds`, because the leader's log contradicts entries that it has committed. From cluster version 7.
-  kLostBranch = 7,
+  kTooOld = 5,          // it does not go on from there: send a later state
+  kNeeds = 6,           // its own is spoiled: send one, though its log lacks nothing
+  kNeedsAfterLoss = 7,  // sent only by release 0.6.0, and treated as kNeeds
 };
 struct SnapshotReply {
   Term term;
   SnapshotName name;  // repeated
   SnapshotVerdict verdict;
-  std::uint64_t next = 0;  // the chunk; with kHolds, how many log entries follow `match`
+  std::uint64_t next = 0;  // the chunk
   Index match;
   bool is_recovering = false;
+  bool is_waiting = false;
   friend bool operator==(const SnapshotReply&, const SnapshotReply&) = default;
 };
 

@@ -166,6 +166,7 @@ struct StepContext {
   Duration last_sync = {};              // how long the one before it took
   bool is_catalogue_replaying = false;  // so this node may lack groups that the catalogue lists
   bool is_recovering = false;           // the system group was, when the step began
+  bool is_waiting = false;              // the wait after this node's start has not run out
 };
 
 }  // namespace quorate

@@ -58,12 +58,11 @@ struct Progress {
   PortRequest chunk_read;  // kSnapshot: the next chunk is being read; 0 = none
   // Its own state is spoiled: it is sent one beside the log, whatever `state` says, and asks until it has it.
   bool needs_state = false;
-  bool has_lost_branch = false;  // the reason that it gave; meaningful while `needs_state`
   MonoTime chunk_at{};  // when a chunk was last sent or acknowledged; kNever: one is being read
   bool lacks_space = false;  // as of its last heartbeat reply
   Index log_start;  // of the leader when this began: until it replies, it may lack all after that
   std::optional<CatchUpHold> catch_up;
-  Index recovery_entry;  // appended after it reported a recovery over the current link; 0: none
+  Index recovery_entry;  // the first since it reported over this link that it is untrusted; 0: none
 
   // What is in flight counts as lost.
   void ResendChunks() {

@@ -5,6 +5,20 @@
 
 namespace quorate {
 
+bool Untrusted::Note(NodeId node, Flags flags) {
+  if (flags.is_recovering) Insert(recovering, node);
+  if (!flags.is_recovering && !flags.is_waiting) return false;
+  Insert(all, node);
+  return true;
+}
+
+bool Untrusted::Forget(NodeId node) {
+  if (all.empty() || !Contains(all, node)) return false;
+  Remove(all, node);
+  Remove(recovering, node);
+  return true;
+}
+
 Index MajorityIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached) {
   if (voters.empty()) return Index(std::numeric_limits<std::uint64_t>::max());
   // Sorted downwards by insertion: a handful of voters, and nothing is allocated.
@@ -43,26 +57,24 @@ VoteResult MajorityVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)>
 namespace {
 
 Index QuorumIndex(const NodeSet& voters, absl::FunctionRef<Index(NodeId)> reached,
-                  const NodeSet& recovering, const NodeSet& on_lost_branch) {
-  if (recovering.empty()) return MajorityIndex(voters, reached);
+                  const NodeSet& untrusted) {
+  if (untrusted.empty()) return MajorityIndex(voters, reached);
   Index by_all = MajorityIndex(voters, reached);
-  for (const NodeId voter : voters) {
-    if (!Contains(on_lost_branch, voter)) by_all = std::min(by_all, reached(voter));
-  }
+  for (const NodeId voter : voters) by_all = std::min(by_all, reached(voter));
   const auto trusted = [&](NodeId voter) {
-    return Contains(recovering, voter) ? Index() : reached(voter);
+    return Contains(untrusted, voter) ? Index() : reached(voter);
   };
   return std::max(by_all, MajorityIndex(voters, trusted));
 }
 
 VoteResult QuorumVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> ballot,
-                      const NodeSet& recovering) {
-  if (recovering.empty()) return MajorityVote(voters, ballot);
+                      const NodeSet& untrusted) {
+  if (untrusted.empty()) return MajorityVote(voters, ballot);
   const auto has_any = [&](Ballot wanted) {
     return std::ranges::any_of(voters, [&](NodeId voter) { return ballot(voter) == wanted; });
   };
   const VoteResult by_majority = MajorityVote(voters, [&](NodeId voter) {
-    return Contains(recovering, voter) ? Ballot::kNo : ballot(voter);
+    return Contains(untrusted, voter) ? Ballot::kNo : ballot(voter);
   });
   if (by_majority == VoteResult::kWon || has_any(Ballot::kNo)) return by_majority;
   return has_any(Ballot::kMissing) ? VoteResult::kPending : VoteResult::kWon;
@@ -71,26 +83,25 @@ VoteResult QuorumVote(const NodeSet& voters, absl::FunctionRef<Ballot(NodeId)> b
 }  // namespace
 
 Index CommittedIndex(const Configuration& configuration, absl::FunctionRef<Index(NodeId)> reached,
-                     const NodeSet& recovering, const NodeSet& on_lost_branch) {
-  const Index incoming = QuorumIndex(configuration.incoming, reached, recovering, on_lost_branch);
+                     const NodeSet& untrusted) {
+  const Index incoming = QuorumIndex(configuration.incoming, reached, untrusted);
   if (!configuration.joint()) return incoming;
-  return std::min(incoming,
-                  QuorumIndex(configuration.outgoing, reached, recovering, on_lost_branch));
+  return std::min(incoming, QuorumIndex(configuration.outgoing, reached, untrusted));
 }
 
 VoteResult Tally(const Configuration& configuration, absl::FunctionRef<Ballot(NodeId)> ballot,
-                 const NodeSet& recovering) {
-  const VoteResult incoming = QuorumVote(configuration.incoming, ballot, recovering);
+                 const NodeSet& untrusted) {
+  const VoteResult incoming = QuorumVote(configuration.incoming, ballot, untrusted);
   if (!configuration.joint() || incoming == VoteResult::kLost) return incoming;
-  const VoteResult outgoing = QuorumVote(configuration.outgoing, ballot, recovering);
+  const VoteResult outgoing = QuorumVote(configuration.outgoing, ballot, untrusted);
   if (outgoing == VoteResult::kLost) return outgoing;
   return incoming == VoteResult::kWon ? outgoing : incoming;
 }
 
 bool IsQuorum(const Configuration& configuration, absl::FunctionRef<bool(NodeId)> in,
-              const NodeSet& recovering) {
+              const NodeSet& untrusted) {
   const auto ballot = [&](NodeId node) { return in(node) ? Ballot::kYes : Ballot::kNo; };
-  return Tally(configuration, ballot, recovering) == VoteResult::kWon;
+  return Tally(configuration, ballot, untrusted) == VoteResult::kWon;
 }
 
 bool HasMajorityIn(const Configuration& configuration, const NodeSet& nodes) {

@@ -16,60 +16,26 @@ EntryId AppliedAtBoot(const RecoveredGroup& group) {
   return std::max(group.applied, group.start.entry);
 }
 
-// After a restore that nobody has noticed, a node could lead a term that has had a leader, or vote in it again, and the members
-// would take two different entries for the same. Only the other voters could tell, so it may be so if there is none or one is
-// unreachable. Former members keep their entries too, and may return.
-bool HasUnreachableVoter(const StepContext& context, const Raft& raft) {
-  const Configuration& members = raft.configuration();
-  // A link can stay up although nothing arrives. A reachable voter replies to each pre-vote at once.
-  const bool has_asked = raft.asks_since() <= context.now.mono - context.options.heartbeat;
-  const MonoTime since =
-      std::max(raft.asks_since(), context.now.mono - context.options.election_timeout_max);
-  return context.version >= kClusterVersion7 &&
-         std::ranges::any_of(members.Members(), [&](NodeId node) {
-           return node != raft.self() && members.IsVoter(node) &&
-                  (context.peers.SessionOf(node) == LinkSession() ||
-                   (has_asked && !context.peers.HeardSince(node, since)));
-         });
+// After a restore that nobody has noticed, a term could get a second leader, and the members would take two different entries for
+// the same. So each campaign picks its term at random from the next stride. The key is the time, because a restore also repeats
+// boot numbers. It is the monotonic time, so that a simulated run does not depend on its date.
+Term TermOfCampaign(const StepContext& context, const Raft& raft) {
+  const std::uint64_t stride = context.options.term_stride;
+  const std::uint64_t bits = Prf(context.options.seed, NameKey("election.term"),
+                                 Mix(raft.self().value(), raft.group().value()),
+                                 static_cast<std::uint64_t>(context.now.mono.ns));
+  return Term((raft.term().value() / stride + 1) * stride + Below(bits, stride));
 }
 
-// If all voters were restored together, only a learner remembers their later terms.
-bool HasUnreachableLearner(const StepContext& context, const Raft& raft) {
-  const Configuration& members = raft.configuration();
-  return context.version >= kClusterVersion7 &&
-         std::ranges::any_of(members.Members(), [&](NodeId node) {
-           return node != raft.self() && !members.IsVoter(node) &&
-                  context.peers.SessionOf(node) == LinkSession();
-         });
-}
-
-bool MayHaveForgottenTerms(const StepContext& context, const Raft& raft, Term term_at_boot) {
-  const Configuration& members = raft.configuration();
-  if (!members.HasVoterBesides(raft.self()))
-    return members.Members().size() > 1 || raft.configuration_index() != Index();
-  return raft.log().TermAt(raft.commit()) <= term_at_boot && HasUnreachableVoter(context, raft);
-}
-
-// Such a voter may have given its vote in the next term before.
-bool HasRecoveringVoter(const Raft& raft) {
-  const auto* const pre_vote = std::get_if<Candidacy>(&raft.role_state());
-  return raft.is_recovering() || (pre_vote != nullptr && !pre_vote->recovering.empty());
-}
-
-// Skips a random number of terms. The key is the time, because a restore also repeats boot numbers. It is the monotonic time,
-// so that a simulated run does not depend on its date.
-Term UnusedTerm(const StepContext& context, const Raft& raft) {
-  constexpr std::uint64_t kMaxSkippedTerms = 1 << 14;
-  const std::uint64_t bits =
-      Prf(context.options.seed, NameKey("election.term"), raft.group().value(),
-          static_cast<std::uint64_t>(context.now.mono.ns));
-  return Term(Next(raft.term()).value() + 1 + Below(bits, kMaxSkippedTerms));
-}
-
-void FlagAsRecovering(Message& message) {
-  if (auto* vote = std::get_if<VoteReply>(&message)) vote->is_recovering = true;
-  if (auto* append = std::get_if<AppendReply>(&message)) append->is_recovering = true;
-  if (auto* snapshot = std::get_if<SnapshotReply>(&message)) snapshot->is_recovering = true;
+void FlagAsUntrusted(const StepContext& context, const Recovery& recovery, Message& message) {
+  const auto flag = [&](auto* reply) {
+    if (reply == nullptr) return;
+    reply->is_recovering = recovery.is_recovering();
+    reply->is_waiting = recovery.is_waiting() && context.version >= kClusterVersion8;
+  };
+  flag(std::get_if<VoteReply>(&message));
+  flag(std::get_if<AppendReply>(&message));
+  flag(std::get_if<SnapshotReply>(&message));
 }
 
 }  // namespace
@@ -113,11 +79,9 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
       maybe_switch_(recovered.last),
       needs_state_(IsStateLost(recovered)),
       state_fault_(needs_state_ ? StateFault::kLost : StateFault::kNone),
+      recovery_(recovered),
       rows_of_(recovered.start.rows_of) {
   REQUIRE(commit_ <= log_.last().index);
-  is_restored_ = recovered.is_restored;
-  restored_revision_ = recovered.restored_revision;
-  term_at_boot_ = hard_.term;
   is_mode_stale_ = needs_state_;
 }
 
@@ -243,7 +207,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const RowsReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (m.target == self_ && from == leader_) {
-              pinned_term_ = Next(hard_.term);
+              pinned_term_ = hard_.term;  // the campaign takes it along
             } else if (!StartPinnedTransfer(context, m.target)) {
               context.out.Drop(DropReason::kNotInThisRole);
             }
@@ -310,8 +274,8 @@ void Raft::OnTimer(StepContext& context) {
   // A disk that does not answer can make no vote durable, and a leader without a disk is none.
   if (context.disk_stalled) context.out.Drop(DropReason::kDiskStalled);
   if (!Promotable()) context.out.Drop(DropReason::kNotPromotable);
-  if (context.disk_stalled || !Promotable() || DefersCampaign(context.options) ||
-      (is_restored_ && group_ != kSystemGroup && context.is_version_stale)) {
+  if (context.disk_stalled || !Promotable() || DefersCampaign(context) ||
+      (recovery_.is_restored() && group_ != kSystemGroup && context.is_version_stale)) {
     SetLeader(context, NodeId());
     return ResetElectionTimer(context);
   }
@@ -374,11 +338,8 @@ void Raft::BecomePreCandidate(StepContext& context) {
 void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   REQUIRE(!leads());
   if (incoming_) AbandonIncoming(context);
-  const bool skips =
-      HasRecoveringVoter(*this) || (has_rebooted_voter_ && HasUnreachableVoter(context, *this)) ||
-      (!has_had_leader_ && HasUnreachableLearner(context, *this)) ||
-      (last_leader_ == NodeId() && MayHaveForgottenTerms(context, *this, term_at_boot_));
-  const Term term = skips ? UnusedTerm(context, *this) : Next(hard_.term);
+  const Term term = TermOfCampaign(context, *this);
+  if (kind == VoteKind::kTransferVote && pinned_term_ == hard_.term) pinned_term_ = term;
   NoteElection(context, kind, self_);
   SetLeader(context, NodeId());
   hard_ = {.term = term, .vote = self_, .is_recovering = hard_.is_recovering};
@@ -396,7 +357,7 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
 // The first leader after a restore, of all disks or of a majority, restarts the history before anything is read or written.
 Entry Raft::Barrier(const StepContext& context) const {
   const bool may_lack_writes =
-      is_restored_ || HasMajorityIn(configuration(), leadership()->recovering);
+      recovery_.is_restored() || HasMajorityIn(configuration(), leadership()->untrusted.recovering);
   if (!may_lack_writes || group_ == kSystemGroup ||
       context.version < VersionOf(EntryKind::kRestartHistory))
     return {hard_.term, EntryKind::kBarrier, {}};
@@ -412,9 +373,10 @@ void Raft::BecomeLeader(StepContext& context) {
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);
-  leader.recovering = std::get<Candidacy>(role_).recovering;
-  if (is_recovering()) Insert(leader.recovering, self_);
-  if (HasMajorityIn(configuration(), leader.recovering)) DoubtWrites(context);
+  leader.untrusted = std::get<Candidacy>(role_).untrusted;
+  leader.untrusted.Note(self_, {recovery_.is_recovering(), recovery_.is_waiting()});
+  if (HasMajorityIn(configuration(), leader.untrusted.recovering))
+    recovery_.DoubtWrites(context.now.mono);
   if (context.space != Space::kEnough)
     leader.offer_at = context.now.mono + PauseBetweenOffers(context);
   if (!tried_successors_.empty()) {
@@ -426,7 +388,10 @@ void Raft::BecomeLeader(StepContext& context) {
   election_deadline_ = kNever;
   SyncPeers(context);
   // The barrier goes out at once, in the hope that the logs agree: a mismatch turns a peer to probing.
-  for (Progress& peer : std::get<Leader>(role_).peers) peer.state = ProgressState::kReplicate;
+  for (Progress& peer : std::get<Leader>(role_).peers) {
+    peer.state = ProgressState::kReplicate;
+    if (Contains(leadership()->untrusted.all, peer.node)) peer.recovery_entry = peer.next;
+  }
   AppendOwn(context, Barrier(context));
   context.out.events.heartbeat_wanted.push_back(group_);
 }
@@ -447,8 +412,6 @@ void Raft::SetLeader(StepContext& context, NodeId leader) {
   if (leader != NodeId()) {
     asks_since_ = kNever;
     last_leader_ = leader;
-    has_had_leader_ = true;
-    has_rebooted_voter_ = false;
   }
   if (leader != NodeId() && leader != self_) tried_successors_.clear();
   leader_ = leader;
@@ -493,7 +456,7 @@ void Raft::Send(StepContext& context, NodeId to, Message message, PersistSeq aft
   const LinkSession session = context.peers.SessionOf(to);
   if (session == LinkSession()) return;  // the peer will be spoken to when the link is up
   after = std::max({after, hard_write_, context.boot_write});
-  if (is_recovering()) FlagAsRecovering(message);
+  if (!recovery_.is_trusted()) FlagAsUntrusted(context, recovery_, message);
   context.out.Emit(quorate::Send{
       .to = to, .session = session, .after = after, .message = {group_, std::move(message)}});
 }
@@ -512,9 +475,9 @@ bool Raft::HasLiveLeader(const StepContext& context) const {
 
 void Raft::Finish(StepContext& context) {
   if (asleep_ && (leads() ? !IsIdle(context) : needs_state_)) WakeUp(context);
+  DriveRecovery(context);
   if (leads()) {
     Leader& leader = std::get<Leader>(role_);
-    if (is_recovering()) EndRecoveryAt(context, leader.barrier);
     for (Progress& peer : leader.peers) {
       SendWhatIsDue(context, leader, peer);
       EndCatchUpIfOver(peer, log_, context.now.mono);

@@ -27,6 +27,7 @@
 #include "engine/raft/outbox.h"
 #include "engine/raft/progress.h"
 #include "engine/raft/quorum.h"
+#include "engine/raft/recovery.h"
 #include "engine/raft/stall_probe.h"
 
 namespace quorate {
@@ -55,7 +56,7 @@ struct Candidacy {  // of a pre-candidate or a candidate
   NodeSet granted;
   NodeSet refused;
   MonoTime began_at = {};
-  NodeSet recovering = {};  // those that were when they granted
+  Untrusted untrusted = {};  // as they replied
   friend bool operator==(const Candidacy&, const Candidacy&) = default;
 };
 
@@ -111,7 +112,8 @@ struct Leader {
   Index own_entry;        // its last one that nobody asked for
   Index late_entry = {};  // the last of EntryKind::kLate that it has appended
   StallProbe stall_probe;
-  NodeSet recovering;  // this node if it is, and the peers whose latest reply said so
+  Untrusted untrusted;        // this node too, if it is
+  bool counts_again = false;  // one of them is trusted now, so its earlier replies count
   friend bool operator==(const Leader&, const Leader&) = default;
 };
 
@@ -179,10 +181,6 @@ class Raft {
   void OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& item);
   void OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatReplyItem& item);
   void OnLinkUp(StepContext& context, NodeId peer);
-  // The first link with a boot of that peer.
-  void OnPeerBoot(NodeId peer) {
-    if (leader_ == NodeId() && configuration().IsVoter(peer)) has_rebooted_voter_ = true;
-  }
   // Requires: it follows a leader.
   void OnLeaderLinkDown(const StepContext& context);
   void OnTimer(StepContext& context);
@@ -242,17 +240,18 @@ class Raft {
     needs_state_ = false;
     return true;
   }
-  // The disk is an old copy: this node completes no majority until it has recovered (recovery.cc).
-  void BeginRecovery(StepContext& context);
-  bool is_recovering() const { return hard_.is_recovering; }
-  // A recovery ends once the log is committed, which may be long before it is applied.
-  bool may_have_forgotten() const { return is_recovering() || applied_.index < recovered_at_; }
-  // Whether a heartbeat may end the peer's recovery.
+  // The disk is an old copy (recovery.h). kLasts: the next boot would find that again, so it is not stored.
+  enum class Evidence : std::uint8_t { kLasts, kPasses };
+  void BeginRecovery(StepContext& context, Evidence evidence);
+  void EndWait(StepContext& context);
+  // The leader's log or state lacks what is committed here. Requires: this node does not lead.
+  void OnContradiction(StepContext& context);
+  void ClearContradiction() { recovery_.ClearContradiction(); }
+  const Recovery& recovery() const { return recovery_; }
+  // Whether a heartbeat may end the peer's recovery or wait.
   bool HasRecovered(const Progress& peer) const;
-  // When this node last saw that old disks may have lost acknowledged writes; nullopt: not in this boot.
-  std::optional<MonoTime> writes_doubted_at() const { return writes_doubted_at_; }
-  // See `RecoveredGroup::is_restored`. It ends when a leader has restarted the history.
-  bool is_restored() const { return is_restored_; }
+  // Its state is discarded, may be old, or may not be the cluster's.
+  bool refuses_clients() const;
   bool needs_state() const { return needs_state_; }
   // `NeedState`, and clients are refused until the snapshot is in use. Requires: `fault` is not kNone.
   void DiscardState(StepContext& context, StateFault fault);
@@ -278,11 +277,6 @@ class Raft {
   bool TakeWaitingState();
   // It is older than what this node has let go of: another one is asked for.
   void RefuseWaitingState(StepContext& context);
-  // The leader lacks entries that only states like this one hold. If its log also contradicts this one, this node campaigns.
-  void KeepOwnBranch(StepContext& context);
-  bool has_lost_branch() const { return has_lost_branch_; }
-  // The leader's log or state lacks what is committed here.
-  void OnCommittedEntriesLost(StepContext& context);
   // The state machine may take this entry now; the outbox had told that it waits (`RaftEvents::Waiting`).
   void AllowApply(Index index);
   // Says something in the group's name: not before its term and vote are durable, nor before `after`.
@@ -373,7 +367,7 @@ class Raft {
   void OnTimeoutNow(StepContext& context, NodeId from);
   void AskForVotes(StepContext& context, VoteKind kind, Term proposed);
   void CountVotes(StepContext& context);
-  bool DefersCampaign(const Options& options);
+  bool DefersCampaign(const StepContext& context);
   bool AwaitsSlowVotes(const StepContext& context) const;
   void NoteElection(StepContext& context, VoteKind kind, NodeId candidate);
   void OnLeaderTimer(StepContext& context);
@@ -442,7 +436,6 @@ class Raft {
   void CloseUnusedView(StepContext& context, Leader& leader);
   bool IsTooOld(const StepContext& context, const OpenView& view) const;
   void StartInstall(StepContext& context, ChunkBuffer::Chunk chunk);
-  void RequestSnapshot(StepContext& context, NodeId leader);
   void WantChunk(StepContext& context);
   void OnStateComplete(StepContext& context);
   void AbandonIncoming(StepContext& context);
@@ -461,13 +454,11 @@ class Raft {
   bool IsIdle(const StepContext& context) const;
 
   // ---- recovery.cc ----------------------------------------------------------------------------------------
-  // Requires: `entry` was appended after the restore.
-  void EndRecoveryAt(StepContext& context, Index entry);
-  NodeSet PeersOnLostBranch() const;
+  void DriveRecovery(StepContext& context);
   // A reply of this term has come from the peer.
-  void NoteRecovery(StepContext& context, Progress& peer, bool is_recovering);
-  void DoubtWrites(const StepContext& context) { writes_doubted_at_ = context.now.mono; }
-  bool ContradictsCommitted(const AppendRequest& request) const;
+  void NoteRecovery(StepContext& context, Progress& peer, Untrusted::Flags flags);
+  // Whether to act on a message from the leader of this term, whose log has the entry `theirs`.
+  bool MayFollow(StepContext& context, EntryId theirs);
 
   // ---- invariants.cc --------------------------------------------------------------------------------------
   void CheckInvariants() const;
@@ -488,7 +479,6 @@ class Raft {
   LateState late_;
   Index acted_;  // known to be committed when the node was started
   PersistSeq acts_since_;
-  Index recovered_at_;  // the entry that has ended a recovery in this boot
   // No entry behind it ended an eventual era. After a start nobody knows more than where the log ended.
   Index maybe_end_;
   Index maybe_switch_;  // no entry behind it asks for another mode
@@ -515,13 +505,7 @@ class Raft {
   bool needs_state_only_for_hole_ = false;  // meaningful while `needs_state_`
   StateFault state_fault_ = StateFault::kNone;
   bool is_mode_stale_ = false;  // `mode_` is from a state that was found lost at boot
-  bool is_restored_ = false;
-  Revision restored_revision_;
-  Term term_at_boot_;
-  bool has_had_leader_ = false;      // since the boot
-  bool has_rebooted_voter_ = false;  // since this node last had a leader
-  std::optional<MonoTime> writes_doubted_at_;
-  bool has_lost_branch_ = false;        // the state has applied entries that the leader's log lacks
+  Recovery recovery_;
   std::size_t deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;           // entries to be applied are being read; 0 = none

@@ -43,7 +43,7 @@ void Raft::CheckReadRound(StepContext& context, Leader& leader) {
     const Progress* peer = FindPeer(voter);
     return peer != nullptr && peer->read_counter >= leader.round.counter;
   };
-  const bool confirmed = IsQuorum(configuration(), has_replied, leader.recovering);
+  const bool confirmed = IsQuorum(configuration(), has_replied, leader.untrusted.all);
   if (!confirmed) return;
   const ReadRound done = std::exchange(leader.round, {});
   for (const ReadAsker& asker : done.askers) {
@@ -67,7 +67,7 @@ void Raft::OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatRe
   if (item.term != hard_.term || !item.follows) return context.out.Drop(DropReason::kStaleTerm);
   peer->last_contact = context.now.mono;
   peer->lacks_space = item.lacks_space;
-  NoteRecovery(context, *peer, item.is_recovering);
+  NoteRecovery(context, *peer, Untrusted::FlagsOf(item));
   if (item.rests) peer->rested_at = context.now.mono;
   if (item.rests) peer->needs_state = false;  // it has withdrawn its request, or has the state
   if (item.counter > leader->last_counter) return context.out.Drop(DropReason::kMalformed);
@@ -79,8 +79,6 @@ void Raft::OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatRe
       context.options.election_timeout_max + context.options.TimeToSend(peer->chunks.bytes());
   if (peer->needs_state && context.now.mono - peer->chunk_at >= patience) peer->ResendChunks();
   CheckReadRound(context, *leader);
-  // What it acknowledged while it was recovering counts from now on.
-  if (peer->recovery_entry != Index() && peer->match > commit_) MaybeCommit(context);
 }
 
 }  // namespace quorate

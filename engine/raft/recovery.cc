@@ -1,95 +1,107 @@
-// A node whose disk is an old copy has forgotten votes and acknowledgements. It is *recovering* until those no longer
-// matter, and completes no majority meanwhile (quorum.h). Source: docs/internals/old-disks.md.
+// How a group ends the distrust of a restarted or restored node, and refuses a leader that has lost committed entries
+// (recovery.h). Source: docs/internals/old-disks.md.
 //
-// The recovery ends when the node holds a committed entry that was appended after the restore.
+// A node is trusted again when it holds a committed entry that was appended after its start.
 //   * The entry was committed without this node's word, or by all voters. So its leader had every committed entry.
 //   * A candidate that still holds a forgotten vote lacks the entry, so the voters that have it refuse that candidate.
 // Catching up proves neither, because the leader may be deposed. A read index proves only the first.
+#include "engine/raft/recovery.h"
+
 #include <algorithm>
 
 #include "engine/raft/raft.h"
 
 namespace quorate {
 
-// A node that has already helped to commit in a new term cannot undo that. If it stopped counting now, the group would depend
-// on the peer that has noticed, whose log may contradict the new one.
-void Raft::BeginRecovery(StepContext& context) {
-  if (log_.TermAt(commit_) > term_at_boot_) return DoubtWrites(context);
-  if (role() != Role::kFollower) BecomeFollower(context, hard_.term, NodeId());
+void Raft::BeginRecovery(StepContext& context, Evidence evidence) {
+  recovery_.OnOldDisk(log_.TermAt(commit_).value_or(Term()), context.now.mono);
+  if (!recovery_.may_have_forgotten()) return;
+  if (recovery_.is_recovering() && role() != Role::kFollower)
+    BecomeFollower(context, hard_.term, NodeId());
   WakeUp(context);
+  context.out.events.leader_changed.push_back(group_);  // pending requests are routed again
+  if (evidence == Evidence::kLasts) return;
   hard_.is_recovering = true;
   SaveHardState(context);
 }
 
-// The system group waits until the namespaces of that time exist here, because they start as recovering only until then.
-void Raft::EndRecoveryAt(StepContext& context, Index entry) {
-  if (!hard_.is_recovering || commit_ < entry) return;
-  if (group_ == kSystemGroup && (applied_.index < entry || context.is_catalogue_replaying)) return;
-  hard_.is_recovering = false;
-  recovered_at_ = entry;
-  SaveHardState(context);
-  if (Leader* leader = std::get_if<Leader>(&role_)) Remove(leader->recovering, self_);
+void Raft::EndWait(StepContext& context) {
+  if (!recovery_.is_waiting()) return;
+  recovery_.EndWait();
+  if (std::holds_alternative<Candidacy>(role_)) CountVotes(context);
 }
 
-void Raft::NoteRecovery(StepContext& context, Progress& peer, bool is_recovering) {
+// The system group waits until the namespaces of that time exist here, because they start as recovering only until then.
+void Raft::DriveRecovery(StepContext& context) {
+  if (Leader* const leader = std::get_if<Leader>(&role_)) {
+    if (commit_ >= leader->barrier) recovery_.OnBarrierCommitted(leader->barrier);
+    if (recovery_.is_trusted() && leader->untrusted.Forget(self_)) leader->counts_again = true;
+    if (std::exchange(leader->counts_again, false)) {
+      CheckReadRound(context, *leader);
+      MaybeCommit(context);
+    }
+  }
+  if (recovery_.stage() != Recovery::Stage::kApplying || applied_.index < recovery_.barrier() ||
+      (group_ == kSystemGroup && context.is_catalogue_replaying))
+    return;
+  recovery_.OnBarrierApplied();
+  // A crash may take the state store back to the copy, and the node must not serve that.
+  context.out.Record(ActInMode{group_, applied_.index});
+  if (std::exchange(hard_.is_recovering, false)) SaveHardState(context);
+}
+
+// An idle eventual namespace gets no barrier for a mere restart, which would write to each of them. Its next entry serves as one.
+void Raft::NoteRecovery(StepContext& context, Progress& peer, Untrusted::Flags flags) {
   Leader& leader = std::get<Leader>(role_);
-  if (!is_recovering) {
-    if (!leader.recovering.empty()) Remove(leader.recovering, peer.node);
+  const bool was_untrusted = leader.untrusted.Forget(peer.node);
+  if (!leader.untrusted.Note(peer.node, flags)) {
+    leader.counts_again = leader.counts_again || was_untrusted;
     return;
   }
-  Insert(leader.recovering, peer.node);
-  if (peer.recovery_entry != Index() || leader.transfer) return;
-  if (HasMajorityIn(configuration(), leader.recovering)) DoubtWrites(context);
-  AppendOwn(context, {hard_.term, EntryKind::kBarrier, {}});
-  peer.recovery_entry = log_.last().index;
-  // A report from before this restore may be out of date. Those that still hold are repeated at each heartbeat.
-  for (Progress& other : leader.peers) other.has_lost_branch = false;
+  if (!was_untrusted || peer.recovery_entry == Index())
+    peer.recovery_entry = Next(log_.last().index);
+  if (flags.is_recovering && HasMajorityIn(configuration(), leader.untrusted.recovering))
+    recovery_.DoubtWrites(context.now.mono);
+  const bool needs_barrier = flags.is_recovering || mode_.mode == Mode::kStrong;
+  if (needs_barrier && peer.recovery_entry > log_.last().index && !leader.transfer)
+    AppendOwn(context, {hard_.term, EntryKind::kBarrier, {}});
 }
 
 bool Raft::HasRecovered(const Progress& peer) const {
   return peer.recovery_entry != Index() && peer.recovery_entry <= std::min(commit_, peer.match) &&
-         Contains(leadership()->recovering, peer.node);
+         Contains(leadership()->untrusted.all, peer.node);
 }
 
-// A commit waits for all voters so that no committed entry is lost. These report that it has happened, and may never acknowledge again.
-NodeSet Raft::PeersOnLostBranch() const {
-  NodeSet nodes;
-  for (const Progress& peer : leadership()->peers) {
-    if (peer.needs_state && peer.has_lost_branch) Insert(nodes, peer.node);
+// Of a compacted entry, only an upper bound of its term is known.
+bool Raft::MayFollow(StepContext& context, EntryId theirs) {
+  if (recovery_.IgnoresLeaderOf(hard_.term)) {
+    context.out.Drop(DropReason::kContradicted);
+    return false;
   }
-  return nodes;
+  if (theirs.index > commit_) return true;
+  const std::optional<Term> own = log_.TermAt(theirs.index);
+  if (own ? *own == theirs.term : theirs.term <= log_.start().entry.term) return true;
+  OnContradiction(context);
+  return false;
 }
 
-bool Raft::ContradictsCommitted(const AppendRequest& request) const {
-  const Index at = std::min(request.prev.index + Count(request.entries.size()), commit_);
-  if (at < request.prev.index) return false;
-  const Term theirs = at == request.prev.index
-                          ? request.prev.term
-                          : request.entries[(at - request.prev.index).value() - 1].term;
-  const std::optional<Term> own = log_.TermAt(at);
-  return own ? *own != theirs : theirs > log_.start().entry.term;
+// The record keeps the commit index across a restart, so that the node goes on refusing that log.
+void Raft::OnContradiction(StepContext& context) {
+  REQUIRE(!leads());
+  context.out.Drop(DropReason::kContradicted);
+  SOMETIMES(true, "old_disk.contradicted");
+  recovery_.OnContradiction(hard_.term);
+  context.out.Record(ActInMode{group_, commit_});
+  if (incoming_) AbandonIncoming(context);
+  if (leader_ != NodeId()) BecomeFollower(context, hard_.term, NodeId());
+  context.out.events.leader_changed.push_back(group_);  // pending requests are routed again
 }
 
-// A majority has forgotten entries that are committed here, and has continued without them. Its snapshot replaces this state,
-// even one with a lower index.
-void Raft::OnCommittedEntriesLost(StepContext& context) {
-  context.out.Drop(DropReason::kMalformed);
-  if (context.version < kClusterVersion7) return;
-  DoubtWrites(context);
-  has_lost_branch_ = true;
-  if (group_ == kSystemGroup || mode_.mode != Mode::kStrong) return NeedState();
-  if (state_fault_ == StateFault::kNone) DiscardState(context, StateFault::kDiverged);
-}
-
-// Otherwise the leader would wait for this node's state, and this node for the leader's.
-// A learner campaigns too. It steps down once its barrier is committed, which a voter on the other branch acknowledges only after
-// it has taken the snapshot.
-void Raft::KeepOwnBranch(StepContext& context) {
-  if (!has_lost_branch_ || state_fault_ != StateFault::kNone || is_recovering() ||
-      (incoming_ && incoming_->phase > InstallPhase::kWaiting))
-    return;
-  has_lost_branch_ = needs_state_ = false;
-  BecomeCandidate(context, VoteKind::kSurvivorVote);
+// A contradicted replica serves again under a leader whose entries it has committed.
+bool Raft::refuses_clients() const {
+  if (state_fault_ != StateFault::kNone || recovery_.may_have_forgotten()) return true;
+  return recovery_.is_contradicted() &&
+         (recovery_.IgnoresLeaderOf(hard_.term) || log_.TermAt(commit_) != hard_.term);
 }
 
 }  // namespace quorate

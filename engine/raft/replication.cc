@@ -155,7 +155,7 @@ void Raft::OnAppendReply(StepContext& context, NodeId from, const AppendReply& r
   Progress* peer = FindPeer(from);
   if (leader == nullptr || peer == nullptr) return context.out.Drop(DropReason::kNotInThisRole);
   peer->last_contact = context.now.mono;
-  NoteRecovery(context, *peer, reply.is_recovering);
+  NoteRecovery(context, *peer, Untrusted::FlagsOf(reply));
   switch (reply.verdict) {
     case AppendVerdict::kAccepted:
       if (reply.match > log_.last().index) return context.out.Drop(DropReason::kMalformed);
@@ -237,13 +237,12 @@ void Raft::MaybeCommit(StepContext& context) {
     const Progress* peer = FindPeer(voter);
     return peer != nullptr ? peer->match : Index();
   };
-  const NodeSet lost = leader.recovering.empty() ? NodeSet() : PeersOnLostBranch();
-  Index counted = CommittedIndex(configuration(), held_by, leader.recovering, lost);
+  Index counted = CommittedIndex(configuration(), held_by, leader.untrusted.all);
   // A later leader may have the entries before a configuration without that one. If it finds them damaged, it judges by
   // the former voters whether they were committed (engine/repair/log_repair.h).
   if (counted > commit_ && counted < configuration_index()) {
     const Configuration former = ConfigurationAt(Before(configuration_index())).configuration;
-    counted = std::min(counted, CommittedIndex(former, held_by, leader.recovering, lost));
+    counted = std::min(counted, CommittedIndex(former, held_by, leader.untrusted.all));
   }
   if (counted <= commit_ || counted > log_.last().index) return;
   if (log_.TermAt(counted) != hard_.term) return;

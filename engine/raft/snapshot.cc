@@ -104,10 +104,7 @@ void Raft::RequestChunk(StepContext& context, Leader& leader, Progress& peer) {
   if (group_ == kSystemGroup && applied_.index < leader.barrier &&
       !configuration().IsVoter(peer.node))
     return;
-  // An empty state helps only a peer that asks for one: it may be on a lost branch, and necessary for the first commit.
-  if (group_ != kSystemGroup && applied_.index == Index() &&
-      (!peer.needs_state || context.version < kClusterVersion7))
-    return;
+  if (group_ != kSystemGroup && applied_.index == Index()) return;
   // A peer may refuse every snapshot. It asks again at each heartbeat.
   if (!leader.view && peer.needs_state && peer.chunk_at <= context.now.mono &&
       context.now.mono - peer.chunk_at < context.options.resend)
@@ -177,7 +174,7 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
   Progress* peer = FindPeer(from);
   if (leader == nullptr || peer == nullptr) return context.out.Drop(DropReason::kNotInThisRole);
   peer->last_contact = context.now.mono;
-  NoteRecovery(context, *peer, reply.is_recovering);
+  NoteRecovery(context, *peer, Untrusted::FlagsOf(reply));
   switch (reply.verdict) {
     case SnapshotVerdict::kStaleTerm:
       return context.out.Drop(DropReason::kMalformed);
@@ -186,10 +183,6 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
       return Pause(context, *peer);
     case SnapshotVerdict::kHolds:
       if (reply.match > log_.last().index) return context.out.Drop(DropReason::kMalformed);
-      // A follower on a lost branch gives up its log for the snapshot. Its next refusal then counts like one after a restart.
-      if (peer->needs_state && reply.match < peer->match &&
-          reply.next < (peer->match - reply.match).value())
-        peer->match_boot = BootNumber();
       peer->needs_state = false;
       OnAccepted(context, *leader, *peer, reply.match);
       if (leads() && configuration().joint()) DriveConfiguration(context);
@@ -203,15 +196,13 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
       peer->ResendChunks();
       return;
     case SnapshotVerdict::kNeeds:
-    case SnapshotVerdict::kLostBranch:
+    case SnapshotVerdict::kNeedsAfterLoss:
       // It says so at every heartbeat. What is being read for it, or was sent to it lately, is on its way.
       if (!peer->needs_state ||
           context.now.mono - peer->chunk_at >=
               context.options.resend + context.options.TimeToSend(peer->chunks.bytes()))
         peer->ResendChunks();
       peer->needs_state = true;
-      peer->has_lost_branch = reply.verdict == SnapshotVerdict::kLostBranch;
-      if (peer->has_lost_branch) MaybeCommit(context);
       return;
     case SnapshotVerdict::kWants:
       break;
@@ -264,7 +255,6 @@ void Raft::DiscardState(StepContext& context, StateFault fault) {
 // After a loss, the origin logs of the eras that ended before `acted_` may be gone: the log cannot be replayed across them.
 bool Raft::IsTooOldForMe(EntryId state, const ModeState& mode) const {
   if (mode.era < mode_.era) return true;  // a mode switch cannot be undone
-  if (has_lost_branch_) return false;
   if (state_fault_ == StateFault::kLost && state.index < acted_) return true;
   return needs_state_ && state.index < applied_.index;
 }
@@ -275,6 +265,7 @@ Generation Raft::NewGeneration() {
 
 bool Raft::InstallRebuilt(StepContext& context, Generation generation, const StatePosition& state,
                           NodeId rows_of) {
+  if (recovery_.is_contradicted()) return false;
   if (incoming_ && incoming_->phase > InstallPhase::kWaiting) return false;
   if (!log_.Holds(state.applied) || state.applied.index > log_.durable()) return false;
   if (incoming_) AbandonIncoming(context);
@@ -294,13 +285,12 @@ bool Raft::InstallRebuilt(StepContext& context, Generation generation, const Sta
 
 void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChunk& chunk) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
+  if (!MayFollow(context, chunk.name.entry)) return;
+  const bool lacks_era = chunk.name.entry.index > commit_ && chunk.mode.era < mode_.era;
+  const bool is_needed =
+      needs_state_ || (chunk.name.entry.index > commit_ && !log_.Holds(chunk.name.entry));
+  if (lacks_era || (is_needed && recovery_.is_contradicted())) return OnContradiction(context);
   HeardFromLeader(context, from);
-  // A restart forgets a lost branch, and this leader may send no more appends that would show it.
-  const AppendRequest same{
-      .term = hard_.term, .prev = chunk.name.entry, .commit = {}, .entries = {}};
-  const bool is_of_other_branch =
-      same.prev.index <= commit_ ? ContradictsCommitted(same) : chunk.mode.era < mode_.era;
-  if (!needs_state_ && is_of_other_branch) return OnCommittedEntriesLost(context);
   // Nothing of it is needed: it is committed here, or the log holds that entry and goes on from it
   // (etcd 80615be threw a longer log away).
   if (!needs_state_ && chunk.name.entry.index <= commit_)
@@ -315,9 +305,6 @@ void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChun
     AdvanceCommit(context, chunk.name.entry.index);
     if (!needs_state_) return ReplyHolds(context, from, chunk.name);
   }
-  // This era exists only in a log that the cluster has lost, so no other member would see its writes.
-  if (has_lost_branch_ && chunk.mode.era < mode_.era && state_fault_ == StateFault::kNone)
-    DiscardState(context, StateFault::kDiverged);
   if (IsTooOldForMe(chunk.name.entry, chunk.mode))
     return Answer(context, from, chunk.name, SnapshotVerdict::kTooOld);
   if (!chunk.configuration.IsValid() || chunk.name.entry.term > hard_.term ||
@@ -381,11 +368,6 @@ void Raft::Answer(StepContext& context, NodeId to, const SnapshotName& name,
        SnapshotReply{.term = hard_.term, .name = name, .verdict = verdict, .next = 0, .match = {}});
 }
 
-void Raft::RequestSnapshot(StepContext& context, NodeId leader) {
-  Answer(context, leader, {},
-         has_lost_branch_ ? SnapshotVerdict::kLostBranch : SnapshotVerdict::kNeeds);
-}
-
 void Raft::WantChunk(StepContext& context) {
   Send(context, incoming_->from,
        SnapshotReply{.term = hard_.term,
@@ -398,12 +380,11 @@ void Raft::WantChunk(StepContext& context) {
 void Raft::ReplyHolds(StepContext& context, NodeId to, const SnapshotName& name) {
   const PersistSeq after = log_.WriteOf(name.entry.index);
   Send(context, to,
-       SnapshotReply{
-           .term = hard_.term,
-           .name = name,
-           .verdict = SnapshotVerdict::kHolds,
-           .next = (std::max(log_.last().index, name.entry.index) - name.entry.index).value(),
-           .match = name.entry.index},
+       SnapshotReply{.term = hard_.term,
+                     .name = name,
+                     .verdict = SnapshotVerdict::kHolds,
+                     .next = 0,
+                     .match = name.entry.index},
        after);
 }
 
@@ -490,15 +471,13 @@ void Raft::InstallState(StepContext& context) {
   if (!std::holds_alternative<Follower>(role_))
     role_ = Follower{};  // it campaigned with the old log
   incoming.phase = InstallPhase::kSwitching;
-  if (log_.Holds(entry) && !has_lost_branch_) {  // needs_state_
+  if (log_.Holds(entry)) {  // needs_state_
     incoming.write = context.out.Record(DropPrefix{group_, start});
     log_.DropPrefix(start);
   } else {
     incoming.write = context.out.Record(ResetLog{group_, start});
     log_.Reset(start, incoming.write);
-    if (has_lost_branch_) commit_ = entry.index;
   }
-  has_lost_branch_ = false;
   const auto stands_for = [&](Index& at) {
     if (at <= entry.index || at > log_.last().index) at = Index();
   };
@@ -513,7 +492,6 @@ void Raft::InstallState(StepContext& context) {
   stands_for(maybe_switch_);
   stands_for(maybe_end_);
   stands_for(acted_);
-  stands_for(recovered_at_);
   rows_of_ = incoming.rows_of;
   SOMETIMES(needs_state_, "era.rows_replaced");
   needs_state_ = false;

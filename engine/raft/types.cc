@@ -106,6 +106,8 @@ const char* NameOf(DropReason reason) {
       return "ahead-of-time";
     case DropReason::kForked:
       return "forked";
+    case DropReason::kContradicted:
+      return "contradicted";
     case DropReason::kCount_:
       return "none";
   }

@@ -19,7 +19,7 @@ namespace quorate {
 struct HardState {
   Term term;
   NodeId vote;  // in `term`; nobody = 0. Cleared only by a higher term.
-  // The disk is an old copy, and what it has forgotten may still matter (recovery.cc). Needs cluster version 7.
+  // The disk is an old copy, and what it has forgotten may still matter (recovery.h). Needs cluster version 7.
   bool is_recovering = false;
   friend bool operator==(const HardState&, const HardState&) = default;
 };
@@ -127,6 +127,7 @@ enum class DropReason : std::uint8_t {
   kWrongMode,         // has no meaning in this mode, or in this era
   kAheadOfTime,       // entries of an origin whose time has not come here
   kForked,            // another log of the same origin: damage here or there
+  kContradicted,      // from a leader that lacks what is committed here
   kCount_,            // number of reasons; not a reason
 };
 const char* NameOf(DropReason reason);

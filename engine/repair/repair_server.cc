@@ -30,8 +30,8 @@ RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosit
     const std::uint64_t end = std::min(reply.batch.before.seq.value(), kWholeLog);
     bounds = {end, end, raft.state_fault() == StateFault::kNone ? end : 0};
   }
-  // A recovering node may have held the entry, and acknowledged it.
-  if (log.is_raft() && raft.is_recovering()) reply.verdict = RepairVerdict::kDamaged;
+  // A node with an old disk may have held the entry, and acknowledged it.
+  if (log.is_raft() && raft.recovery().is_recovering()) reply.verdict = RepairVerdict::kDamaged;
   if (!bounds || (wanted.number > bounds->start && !HoldsEntry(logs, log, wanted))) return reply;
   reply.in_state = bounds->in_state;
   reply.verdict =
@@ -86,9 +86,14 @@ void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch
   const std::optional<LogBounds> bounds = logs.BoundsOf(request.log);
   const std::uint64_t last = request.wanted.number + batch.size() - 1;
   // An origin's log may have been deleted and continued during the read.
-  if (batch.size() == 0 || !bounds || (!request.log.is_raft() && last > bounds->last))
-    return raft.Send(logs.step(), request.from,
-                     ReplyWithoutEntry(logs, request.log, request.wanted));
+  if (batch.size() == 0 || !bounds || (!request.log.is_raft() && last > bounds->last)) {
+    const RepairReply reply = ReplyWithoutEntry(logs, request.log, request.wanted);
+    // A waiting node cannot tell yet whether it has ever held the entry. The request is repeated.
+    if (request.log.is_raft() && raft.recovery().is_waiting() &&
+        reply.verdict == RepairVerdict::kAbsent)
+      return;
+    return raft.Send(logs.step(), request.from, reply);
+  }
   const PersistSeq after = logs.WriteOf(request.log, last);
   raft.Send(logs.step(), request.from,
             RepairReply{request.wanted, RepairVerdict::kEntries, raft.term(), 0, std::move(batch)},

@@ -95,12 +95,12 @@ bool IsLost(const Raft& raft) { return raft.state_fault() == StateFault::kLost; 
 
 // Only a leader sends snapshots, so a leader that needs one and finds no successor has to fetch a later state itself.
 bool LeadsWithStaleState(const Raft& raft) {
-  return raft.leads() && raft.needs_state() && raft.state_fault() == StateFault::kNone &&
-         !raft.has_lost_branch();
+  return raft.leads() && raft.needs_state() && raft.state_fault() == StateFault::kNone;
 }
 
 bool NeedsRebuild(const Raft* raft) {
-  return raft != nullptr && (IsLost(*raft) || LeadsWithStaleState(*raft));
+  return raft != nullptr && (IsLost(*raft) || LeadsWithStaleState(*raft)) &&
+         !raft->recovery().is_contradicted();
 }
 
 // A member that was removed after a stale state's position may be the last one with a later state.

@@ -30,8 +30,7 @@ bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete) 
 bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era) {
   const Incoming& incoming = *raft.incoming();
   // An older snapshot does not show the fence that this node may have reported.
-  if (step.version >= kClusterVersion6 && !raft.has_lost_branch() &&
-      incoming.name.entry.index < raft.LeastUsableState())
+  if (step.version >= kClusterVersion6 && incoming.name.entry.index < raft.LeastUsableState())
     return false;
   // This node may have reported that it is drained, and the sender may run on an old disk with entries beyond the cut.
   const bool has_same_fence = era.fence().is_fenced() && era.fence().index() == incoming.mode.fence;

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "engine/eventual/era.h"
-#include "engine/eventual/lost_seal.h"
 #include "engine/version.h"
 
 namespace quorate {
@@ -27,7 +26,6 @@ struct EraSlot {
   std::vector<OriginId> writers = {};  // the voters' origins; 0: one is not known yet
   std::optional<Collect> planned =
       {};  // a garbage collection that waits for the state store's scan
-  LostSeal lost_seal = {};
 
   EraKey key() const { return {group, era.era()}; }
 };

@@ -29,7 +29,7 @@ void SetEraVoters(EraSlot& slot, const Catalogue& catalogue, const Configuration
 }
 
 bool MayHaveStaleVoters(const Raft& raft, const EraSlot& slot) {
-  return raft.may_have_forgotten() ||
+  return raft.recovery().may_have_forgotten() ||
          (raft.configuration().epoch > slot.members_epoch &&
           raft.ConfigurationAt(raft.commit()).configuration.epoch > slot.members_epoch);
 }
@@ -122,7 +122,7 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .awaits_state = raft.needs_state() || raft.incoming().has_value(),
           .has_log_per_boot = HasLogPerBoot(step.version, slot.era),
           .leads = raft.leads(),
-          .may_have_forgotten = raft.may_have_forgotten(),
+          .may_have_forgotten = raft.recovery().may_have_forgotten(),
           .has_stale_voters = MayHaveStaleVoters(raft, slot)};
 }
 
@@ -148,9 +148,9 @@ void EraTable::FollowLaterMembers(ReplicaContext& context, GroupId group) {
   const Raft* raft = context.groups.Find(group);
   if (raft == nullptr) return;
   const std::optional<Incoming>& incoming = raft->incoming();
-  const std::tuple seen(Next(raft->configuration_index()),
-                        incoming ? Next(incoming->configuration_index) : Index(),
-                        raft->applied() >= raft->configuration_index(), raft->may_have_forgotten());
+  const std::tuple seen(
+      Next(raft->configuration_index()), incoming ? Next(incoming->configuration_index) : Index(),
+      raft->applied() >= raft->configuration_index(), raft->recovery().may_have_forgotten());
   for (auto it = slots_.lower_bound({group, 0}); it != slots_.end() && it->second.group == group;
        ++it) {
     if (std::exchange(it->second.seen, seen) == seen) continue;

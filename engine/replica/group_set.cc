@@ -48,7 +48,10 @@ RecoveredGroup GroupSet::Create(StepContext& step, GroupId group, const Namespac
   Raft& raft = groups_.emplace(group, Raft(self_, boot_, created)).first->second;
   step.out.Emit(SwitchGeneration{group, kFirstGeneration, seq, created.mode});
   raft.Start(step);
-  if (step.is_recovering) raft.BeginRecovery(step);  // the lost disk may have had this group
+  // A forgotten disk may have had this group, unless the catalogue created it after a barrier.
+  const Index barrier = groups_.at(kSystemGroup).recovery().barrier();
+  if (step.is_recovering) raft.BeginRecovery(step, Raft::Evidence::kPasses);
+  if (!step.is_waiting || (barrier != Index() && info.born > barrier)) raft.EndWait(step);
   Touch(group);
   return created;
 }

@@ -273,12 +273,8 @@ void MembershipDriver::ChangeStrong(ReplicaContext& context, Raft& raft,
     change.changes.push_back({ChangeKind::kRemove, node});
   }
   AddNoOpChange(now, change);
-  // A single step relies on the majorities of both sets sharing a voter. If the smaller set is even, that voter can be one that
-  // has since been restored from an old disk, and "all voters" of that set would count it (engine/raft/quorum.h).
-  const std::size_t next_size = VotersAfter(now, change).size();
-  if (context.step.version >= kClusterVersion7 && next_size != now.incoming.size() &&
-      std::min(next_size, now.incoming.size()) % 2 == 0)
-    change.transition = Transition::kJointImplicit;
+  // A single step relies on the majorities of both sets sharing a voter, which may since have been restored from an old disk.
+  if (VotersAfter(now, change) != now.incoming) change.transition = Transition::kJointImplicit;
   if (!change.changes.empty()) ProposeMembers(context.step, raft, change);
 }
 

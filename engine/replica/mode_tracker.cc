@@ -258,39 +258,13 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
          });
 }
 
-// A replica whose sealed entries the cluster has lost keeps its rows, and stops serving.
-bool RefusesForLostSeal(StepContext& step, Raft& raft, EraSlot& slot) {
-  const Incoming& incoming = *raft.incoming();
-  const VersionVector& merged = incoming.name.merged;
-  const LogSet& logs = slot.era.logs();
-  if (raft.state_fault() == StateFault::kLost) slot.lost_seal = {};
-  if (incoming.phase != InstallPhase::kWaiting) return slot.lost_seal.StillLacks(merged);
-  // In one history, only a snapshot from before a seal lacks it.
-  const bool should_have_seal =
-      raft.has_lost_branch() || incoming.name.entry.index >= logs.have().seal();
-  if (!should_have_seal || !slot.lost_seal.Lacks(merged, logs.have())) return false;
-  raft.OnCommittedEntriesLost(step);
-  // If the leader also lacks compacted entries, it is going to need this state (`Raft::KeepOwnBranch`).
-  const bool may_be_needed = std::ranges::any_of(logs.all(), [&](const auto& one) {
-    return !merged.Holds({one.first, one.second.dropped().seq});
-  });
-  if (!may_be_needed && raft.state_fault() == StateFault::kNone)
-    raft.DiscardState(step, StateFault::kDiverged);
-  return true;
-}
-
-// Whether this node's state is complete, and has entries that its log has compacted and the leader has skipped.
-// A log that the leader has sealed is missing from its vector too, but has no tip. With other members, two quorums need not meet.
-bool HasStateThatLeaderNeeds(const Raft& raft, const Era& era) {
-  const PeerReport* const leader = era.reports().Find(raft.leader());
-  if (leader == nullptr || !leader->has_reported || era.logs().HasGap() ||
-      era.state().has_diverged() || leader->members_epoch != era.core().members_epoch)
+// In one history, only a snapshot from before a seal lacks it. The sealed logs are deleted, so this state may be their last copy.
+bool LacksSealedEntries(const Incoming& incoming, const VersionVector& own) {
+  if (incoming.phase != InstallPhase::kWaiting || own.sealed() == nullptr ||
+      incoming.name.entry.index < own.seal())
     return false;
-  return std::ranges::any_of(era.logs().all(), [&](const auto& one) {
-    const OriginSeq dropped = one.second.dropped().seq;
-    const auto tip = leader->tips.find(one.first);
-    return tip != leader->tips.end() && tip->second.last.seq >= dropped &&
-           leader->have.Of(one.first) < dropped;
+  return std::ranges::any_of(own.sealed()->ends.ends(), [&](const OriginEnd& end) {
+    return !incoming.name.merged.Holds({end.origin, end.place.seq});
   });
 }
 
@@ -306,7 +280,6 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   if (own != nullptr && raft->state_fault() == StateFault::kDiverged &&
       own->era.state().has_state() && own->era.writes().preparing() == 0)
     OnStateDamaged(context, group);
-  if (own != nullptr && HasStateThatLeaderNeeds(*raft, own->era)) raft->KeepOwnBranch(context.step);
   if (!raft->incoming()) return;
   const Incoming& incoming = *raft->incoming();
   if (incoming.mode.mode != Mode::kEventual || incoming.phase > InstallPhase::kWaiting) return;
@@ -316,9 +289,12 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
     eras_.Start(context, *slot);
   }
+  if (LacksSealedEntries(incoming, slot->era.logs().have())) {
+    context.step.out.events.touched.push_back(group);
+    return raft->OnContradiction(context.step);
+  }
   // Its rows would hide entries that may be only here.
-  if (slot->era.forks().HasPeer(incoming.from) || RefusesForLostSeal(context.step, *raft, *slot))
-    return raft->RefuseWaitingState(context.step);
+  if (slot->era.forks().HasPeer(incoming.from)) return raft->RefuseWaitingState(context.step);
   const VersionVector& merged = incoming.name.merged;
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {

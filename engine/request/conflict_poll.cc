@@ -51,7 +51,7 @@ void ConflictPoll::OnRequest(ReplicaContext& context, NodeId from, GroupId group
   std::erase_if(reads_, [&](const auto& read) { return read.second.deadline <= step.now.mono; });
   const std::optional<ConflictQuery> query = DecodeConflictQuery(request.query.bytes());
   if (!query || group == kSystemGroup || reads_.size() >= step.options.max_conflict_polls ||
-      context.groups.at(group).state_fault() != StateFault::kNone)
+      context.groups.at(group).refuses_clients())
     return SendReply(context, from, group, {request.id, {}});
   const PortRequest id = step.last_port_request = Next(step.last_port_request);
   reads_.emplace(id, Read{from, step.peers.SessionOf(from), request.id, PollDeadline(step)});

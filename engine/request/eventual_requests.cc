@@ -51,10 +51,12 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
 }
 
 // Removes from `seen` the writes that only a lost disk held. While some member may still have them, the client waits.
+// A seal that this node lacks although it has applied that index was lost in a restore of all nodes.
 void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraContext& context,
                       VersionVector& seen) {
   const VersionVector& have = era.logs().have();
-  if (have.Covers(seen) || seen.seal() > have.seal() || !era.reports().AreAllUp()) return;
+  const bool awaits_seal = seen.seal() > std::max(have.seal(), era.state().applied());
+  if (have.Covers(seen) || awaits_seal || !era.reports().AreAllUp()) return;
   const WriterList writers = CurrentWriters(context, era.core());
   const auto has_ended = [&](WriterId writer) {
     const auto origin = catalogue.origins().find(writer.origin);

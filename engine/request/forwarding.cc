@@ -50,6 +50,26 @@ bool AwaitsLateWrites(const ReplicaContext& context, const Raft& raft,
          LacksLateWrites(raft, context.catalogue, token);
 }
 
+// The catalogue's requests are all decided by its leader.
+bool RefusesRequests(const Raft& raft) {
+  return raft.refuses_clients() && raft.group() != kSystemGroup;
+}
+
+// Whether the token names an era, a seal or a member that only later entries than this node's could have brought.
+bool IsTokenAhead(const ReplicaContext& context, const Raft& raft, const ClientRequest& request) {
+  Token token;
+  if (request.token.empty() || !Decode(request.token.bytes(), token)) return false;
+  if (token.era != raft.mode().era) return token.era > raft.mode().era;
+  if (raft.mode().mode != Mode::kEventual) return false;
+  if (token.seen.seal() > raft.log().last().index) return true;
+  const auto& origins = context.catalogue.origins();
+  if (std::ranges::all_of(token.seen.origins(),
+                          [&](const OriginAt& at) { return origins.contains(at.origin.origin); }))
+    return false;
+  // Only a catalogue that has followed the namespace's changes of members can tell.
+  return context.catalogue.members_at() >= raft.configuration().ordered_at;
+}
+
 void EmitOutcome(ReplicaContext& context, RequestId id, GroupId group, Outcome outcome,
                  PersistSeq after = {}) {
   after = std::max(after, context.step.boot_write);
@@ -97,7 +117,7 @@ void Forwarding::Route(ReplicaContext& context, PendingRequest& pending) {
   Raft* raft = context.groups.Find(group);
   if (raft == nullptr) return table_.SetStage(pending, RequestStage::kParked);
   // A repair takes as long as a snapshot does: the client should try another node.
-  if (raft->state_fault() != StateFault::kNone && !pending.exposed)
+  if (RefusesRequests(*raft) && !pending.exposed)
     return RefuseUnlessExposed(context, pending, Refusal::kLoading);
   if (pending.uses_fallback()) {
     if (raft->replays() || raft->mode().mode != Mode::kStrong)
@@ -132,6 +152,7 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
     return false;
   };
   if (raft.replays()) return park();
+  if (pending.is_read() && !CheckToken(context, raft, pending)) return false;
   const ModeState& mode = raft.mode();
   if (pending.request.min_epoch > mode.epoch) return refuse(Refusal::kBehind);
   // A session's writes were made in a strong era, and their results are known in every mode.
@@ -160,6 +181,30 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   return false;
 }
 
+// After a restore of all nodes, a token can name what the cluster has lost and will never reach. A read index tells that from a lag.
+bool Forwarding::CheckToken(ReplicaContext& context, const Raft& raft, PendingRequest& pending) {
+  if (!IsTokenAhead(context, raft, pending.request)) return true;
+  if (pending.token_check == TokenCheck::kDone) {
+    SOMETIMES(true, "old_disk.token_of_lost_writes");
+    pending.request.token = {};
+    return true;
+  }
+  if (raft.leader() == NodeId()) return true;
+  pending.token_check = TokenCheck::kAsking;
+  table_.SetStage(pending, RequestStage::kAsking);
+  reads_.Add(pending);
+  if (!gathers_reads_) reads_.Ask(context, table_, raft.group());
+  return false;
+}
+
+void Forwarding::EndTokenCheck(ReplicaContext& context, PendingRequest& pending,
+                               TokenCheck result) {
+  pending.token_check = result;
+  table_.SetStage(pending, RequestStage::kParked);
+  table_.Schedule(pending, pending.deadline);
+  Route(context, pending);
+}
+
 bool Forwarding::NeedsReadIndex(ReplicaContext& context, const Raft& raft,
                                 PendingRequest& pending) {
   const ClientRequest& request = pending.request;
@@ -179,7 +224,7 @@ bool Forwarding::NeedsReadIndex(ReplicaContext& context, const Raft& raft,
 
 void Forwarding::RouteWaiting(ReplicaContext& context, GroupId group) {
   const Raft* raft = context.groups.Find(group);
-  const bool awaits_repair = raft != nullptr && raft->state_fault() != StateFault::kNone;
+  const bool awaits_repair = raft != nullptr && RefusesRequests(*raft);
   for (const RequestId id : table_.IdsOf(group)) {
     PendingRequest* pending = table_.Find(id);
     if (pending == nullptr) continue;
@@ -398,8 +443,13 @@ void Forwarding::OnConfirmed(ReplicaContext& context, const RaftEvents::Confirme
 }
 
 void Forwarding::OnApplied(ReplicaContext& context, GroupId group) {
-  for (const RequestId id : reads_.EvaluateReady(context, table_, group))
-    Finish(context, table_.at(id), DoneAt(context.groups.at(group).applied(), Payload()));
+  for (const RequestId id : reads_.EvaluateReady(context, table_, group)) {
+    if (group == kSystemGroup) {
+      Finish(context, table_.at(id), DoneAt(context.groups.at(group).applied(), Payload()));
+    } else {
+      EndTokenCheck(context, table_.at(id), TokenCheck::kDone);
+    }
+  }
 }
 
 void Forwarding::OnQueryAnswered(ReplicaContext& context, const Answered& answered,
@@ -440,10 +490,19 @@ bool Forwarding::Retry(ReplicaContext& context, PendingRequest& pending) {
   const GroupId group = pending.request.group;
   if (pending.is_read()) {
     if (!reads_.Keeps(group)) return false;
+    const RequestId own = pending.request.id;
     if (group != kSystemGroup) OnApplied(context, group);  // its wait for an expiry may be over
+    if (table_.Find(own) == nullptr) return false;
     if (!admission::IsPartitioned(context, group)) return reads_.OnTimer(context, table_, pending);
-    for (const RequestId id : reads_.Abandon(context.groups.at(group)))
-      RefuseUnlessExposed(context, table_.at(id), Refusal::kNoLeader);
+    for (const RequestId id : reads_.Abandon(context.groups.at(group))) {
+      PendingRequest& read = table_.at(id);
+      if (read.token_check == TokenCheck::kAsking) {
+        reads_.Remove(read);
+        EndTokenCheck(context, read, TokenCheck::kNone);
+      } else {
+        RefuseUnlessExposed(context, read, Refusal::kNoLeader);
+      }
+    }
     return false;
   }
   if (pending.stage != RequestStage::kReady) {

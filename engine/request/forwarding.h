@@ -64,9 +64,11 @@ class Forwarding {
  private:
   void OnRequest(ReplicaContext& context, const ClientRequest& request);
   void Route(ReplicaContext& context, PendingRequest& pending);
-  // These two return false if they have answered, parked or passed on the request.
+  // These three return false if they have answered, parked or passed on the request.
   bool CheckMode(ReplicaContext& context, const Raft& raft, PendingRequest& pending);
+  bool CheckToken(ReplicaContext& context, const Raft& raft, PendingRequest& pending);
   bool NeedsReadIndex(ReplicaContext& context, const Raft& raft, PendingRequest& pending);
+  void EndTokenCheck(ReplicaContext& context, PendingRequest& pending, TokenCheck result);
 
   bool TakeNumber(ReplicaContext& context, PendingRequest& pending);
   void WaitForNumber(ReplicaContext& context, PendingRequest& pending);

@@ -146,14 +146,15 @@ std::vector<RequestId> ReadBatches::EvaluateReady(ReplicaContext& context, Reque
         break;
       }
     }
-    const Batch batch = std::move(confirmed.front());
+    Batch batch = std::move(confirmed.front());
     confirmed.pop_front();
     reads->complete_at = batch.asked_at;
-    if (group == kSystemGroup) {
-      done.insert(done.end(), batch.requests.begin(), batch.requests.end());
-    } else {
-      Evaluate(step, table, group, batch.requests, batch.index);
-    }
+    std::erase_if(batch.requests, [&](RequestId id) {
+      if (group != kSystemGroup && table.at(id).token_check != TokenCheck::kAsking) return false;
+      done.push_back(id);
+      return true;
+    });
+    if (!batch.requests.empty()) Evaluate(step, table, group, batch.requests, batch.index);
   }
   return done;
 }

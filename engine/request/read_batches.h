@@ -37,7 +37,8 @@ class ReadBatches {
   bool OnTimer(ReplicaContext& context, RequestTable& table, const PendingRequest& pending);
   // false: it is not the reply to the request in flight.
   bool OnConfirmed(RequestTable& table, const RaftEvents::Confirmed& confirmed);
-  // Evaluates the batches whose read index is applied. Returns the reads of the system group, which are done then.
+  // Evaluates the batches whose read index is applied. Returns the reads that needed only that index: those of the system
+  // group, and those that check their token.
   std::vector<RequestId> EvaluateReady(ReplicaContext& context, RequestTable& table, GroupId group);
   // Passes these reads to the state machine, to be answered once it has applied `index`.
   static void Evaluate(StepContext& step, RequestTable& table, GroupId group,

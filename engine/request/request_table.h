@@ -28,11 +28,15 @@ enum class RequestStage : std::uint8_t {
   kEvaluated,  // a read that the state machine is answering
 };
 
+// Of a read whose token is ahead of this node: whether a read index has shown how far the cluster is.
+enum class TokenCheck : std::uint8_t { kNone, kAsking, kDone };
+
 struct PendingRequest {
   ClientRequest request;
   std::uint32_t slot = 0;  // its position in the table
   EntryKind kind = EntryKind::kCommand;
   RequestStage stage = RequestStage::kUnsent;
+  TokenCheck token_check = TokenCheck::kNone;
   bool queued = false;   // it waits for a sequence number
   bool exposed = false;  // a copy has reached this node's log, or was sent to a leader
   Payload payload;       // of the log entry; set from kReady on

@@ -18,8 +18,7 @@ bool IsCausedBySwitch(const Context& context, const Scope& scope, const Outcome&
   if (raft == nullptr || raft->mode().mode != Mode::kEventual) return false;
   // Writes are throttled while the members catch up for a switch, and a new era takes a moment to become ready.
   if (outcome.refusal == Refusal::kBusy) return raft->mode().phase != Phase::kSteady;
-  return outcome.refusal == Refusal::kLoading && raft->mode().era > 0 &&
-         raft->state_fault() == StateFault::kNone;
+  return outcome.refusal == Refusal::kLoading && raft->mode().era > 0 && !raft->refuses_clients();
 }
 
 }  // namespace

@@ -32,7 +32,7 @@ GroupStatus StatusOfRaft(const Raft& raft) {
           .mode = raft.mode().mode,
           .leads = raft.leads(),
           .is_loading = raft.replays(),
-          .is_being_repaired = raft.state_fault() != StateFault::kNone};
+          .is_being_repaired = raft.refuses_clients()};
 }
 
 class HostView final : public NodeView {
@@ -128,6 +128,7 @@ class HostView final : public NodeView {
                          HealthOf(replica_, *raft),
                          host_.health().catch_up().LagOf(group, now_.mono),
                          replica_.VotersInReach(*raft, now_.mono)};
+    details.is_waiting = raft->recovery().is_waiting();
     details.has_quorum =
         HasPathToCommit(replica_, *raft) &&
         details.voters_in_reach >= MajorityOf(raft->configuration().incoming.size());

@@ -167,8 +167,7 @@ const StateMachine* WatchHub::MachineOf(const Context& context, GroupId group, W
     EndAll(group, WatchEnd::kNoNamespace, round);
   } else if (context.replica().catalogue().restores().contains(group)) {
     EndAll(group, WatchEnd::kRestoring, round);
-  } else if (context.host.stopped() ||
-             (raft != nullptr && raft->state_fault() != StateFault::kNone)) {
+  } else if (context.host.stopped() || (raft != nullptr && raft->refuses_clients())) {
     EndAll(group, WatchEnd::kUnavailable, round);
   } else if (raft != nullptr && !raft->replays()) {
     return context.host.machine(group);

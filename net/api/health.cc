@@ -32,7 +32,7 @@ NodeSet SnapshotReceivers(const GroupDetails& group) {
 void WriteGroupHealth(const NodeContext& node, GroupId group, ValueWriter& out) {
   const GroupDetails details = node.view.DetailsOf(group).value();
   const char* const problem = node.view.WhyNotReady(group);
-  out.Map(12);
+  out.Map(13);
   WriteField("id", group.value(), out);
   WriteField("name", node.view.NameOf(group), out);
   WriteField("leader", details.leader.value(), out);
@@ -45,6 +45,7 @@ void WriteGroupHealth(const NodeContext& node, GroupId group, ValueWriter& out) 
   WriteNodesField("voters", details.configuration.incoming, out);
   WriteNodesField("outgoing_voters", details.configuration.outgoing, out);
   WriteNodesField("snapshot_receivers", SnapshotReceivers(details), out);
+  WriteField("waiting", details.is_waiting, out);
 }
 
 void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& address,

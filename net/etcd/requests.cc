@@ -44,11 +44,14 @@ bool FollowsDroppedNamespace(const NodeView& view, GroupId group) {
 // 1. The namespace is dropped and created again. The new one has a higher ID, and follows a dropped one.
 // 2. An older copy is restored. The history then restarts at a revision that rises with the time.
 // Below cluster version 7 nothing is added, because members of earlier releases would then look stale.
+// From version 8 on, the random part of a term is left out, because a later restore may draw a lower one.
 std::uint64_t ReportedTerm(const NodeView& view, GroupId group, Term term) {
   constexpr std::uint64_t kRevisionsPerTerm = 1000;  // so a restart adds 100 terms for each second
   constexpr std::uint64_t kTermsPerNamespace = 10'000'000'000'000;  // more than any restart adds
+  constexpr std::uint64_t kEarlierTerms = std::uint64_t{1} << 32;   // more than version 7 reached
   std::uint64_t reported = term.value();
   if (view.cluster_version() < kClusterVersion7) return reported;
+  if (view.cluster_version() >= kClusterVersion8) reported = reported / kTermStride + kEarlierTerms;
   if (FollowsDroppedNamespace(view, group)) reported += group.value() * kTermsPerNamespace;
   if (const std::optional<StateSummary> state = view.StateOf(group); state && state->stored_history)
     reported += static_cast<std::uint64_t>(state->stored_history->base) / kRevisionsPerTerm;

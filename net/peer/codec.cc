@@ -117,30 +117,34 @@ void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVer
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
 void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kLate); }
 
-// From cluster version 7 on, the top bit of a reply's kind or verdict says that its sender is recovering.
+// The top bit of a reply's kind or verdict says that its sender is recovering, from cluster version 7 on. The next one says that
+// it waits, from version 8 on.
 constexpr std::uint8_t kFromRecovering = 0x80;
-template <class Enum, class Flag>
+constexpr std::uint8_t kFromWaiting = 0x40;
+template <class Enum, class Reply>
 struct Flagged {
   Enum& value;
-  Flag& is_recovering;
+  Reply& reply;
   std::remove_const_t<Enum> last;
 };
-template <class Enum, class Flag>
-Flagged<Enum, Flag> WithFlag(Enum& value, Flag& is_recovering, std::remove_const_t<Enum> last) {
-  return {value, is_recovering, last};
+template <class Enum, class Reply>
+Flagged<Enum, Reply> WithFlags(Enum& value, Reply& reply, std::remove_const_t<Enum> last) {
+  return {value, reply, last};
 }
-template <class Enum, class Flag>
-void Put(WireEncoder& out, Flagged<Enum, Flag> field) {
+template <class Enum, class Reply>
+void Put(WireEncoder& out, Flagged<Enum, Reply> field) {
   out.U8(static_cast<std::uint8_t>(static_cast<std::uint8_t>(field.value) |
-                                   (field.is_recovering ? kFromRecovering : 0)));
+                                   (field.reply.is_recovering ? kFromRecovering : 0) |
+                                   (field.reply.is_waiting ? kFromWaiting : 0)));
 }
-template <class Enum, class Flag>
-void Get(Decoder& in, Flagged<Enum, Flag> field) {
+template <class Enum, class Reply>
+void Get(Decoder& in, Flagged<Enum, Reply> field) {
   const std::uint8_t byte = in.U8();
-  const int number = byte & ~kFromRecovering;
+  const int number = byte & ~(kFromRecovering | kFromWaiting);
   if (number < 1 || number > static_cast<int>(field.last)) return in.Fail();
   field.value = static_cast<Enum>(number);
-  field.is_recovering = byte != number;
+  field.reply.is_recovering = (byte & kFromRecovering) != 0;
+  field.reply.is_waiting = (byte & kFromWaiting) != 0;
 }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
@@ -197,16 +201,17 @@ void Get(Decoder& in, Entry& entry) {
   const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
   if (!configuration.ok() || !configuration->IsValid()) in.Fail();
 }
-// Three flags in the byte of a boolean. The second may be set from cluster version 3 on, the third from version 7.
-void PutFlags(WireEncoder& out, bool first, bool second, bool third) {
-  out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0)));
+// Flags in the byte of a boolean. The second may be set from cluster version 3 on, the third from 7, and the fourth from 8.
+void PutFlags(WireEncoder& out, std::same_as<bool> auto... flags) {
+  unsigned byte = 0;
+  unsigned bit = 0;
+  ((byte |= (flags ? 1U : 0U) << bit++), ...);
+  out.U8(static_cast<std::uint8_t>(byte));
 }
-void GetFlags(Decoder& in, bool& first, bool& second, bool& third) {
-  const std::uint8_t flags = in.U8();
-  if (flags > 7) in.Fail();
-  first = (flags & 1) != 0;
-  second = (flags & 2) != 0;
-  third = (flags & 4) != 0;
+void GetFlags(Decoder& in, std::same_as<bool> auto&... flags) {
+  unsigned byte = in.U8();
+  ((flags = (byte & 1U) != 0, byte >>= 1U), ...);
+  if (byte != 0) in.Fail();
 }
 void Put(WireEncoder& out, const HeartbeatItem& item) {
   Put(out, item.group);
@@ -227,14 +232,14 @@ void Put(WireEncoder& out, const HeartbeatReplyItem& item) {
   Put(out, item.term);
   Put(out, item.counter);
   Put(out, item.follows);
-  PutFlags(out, item.rests, item.lacks_space, item.is_recovering);
+  PutFlags(out, item.rests, item.lacks_space, item.is_recovering, item.is_waiting);
 }
 void Get(Decoder& in, HeartbeatReplyItem& item) {
   Get(in, item.group);
   Get(in, item.term);
   Get(in, item.counter);
   Get(in, item.follows);
-  GetFlags(in, item.rests, item.lacks_space, item.is_recovering);
+  GetFlags(in, item.rests, item.lacks_space, item.is_recovering, item.is_waiting);
 }
 QUORATE_WIRE_FIELDS(ForwardedRequest, m.id, m.kind, m.payload)
 QUORATE_WIRE_FIELDS(ForwardedOutcome, m.id, m.verdict, m.index, m.result)
@@ -279,8 +284,8 @@ void GetList(Decoder& in, List& list, std::size_t least_bytes) {
 // ---- messages, in the order of the list -------------------------------------------------------------
 
 QUORATE_WIRE_FIELDS(VoteRequest, m.term, m.kind, m.proposed, m.campaign, m.last)
-QUORATE_WIRE_FIELDS(VoteReply, m.term, WithFlag(m.kind, m.is_recovering, VoteKind::kSurvivorVote),
-                    m.proposed, m.campaign, m.granted, m.reason)
+QUORATE_WIRE_FIELDS(VoteReply, m.term, WithFlags(m.kind, m, VoteKind::kSurvivorVote), m.proposed,
+                    m.campaign, m.granted, m.reason)
 
 void Put(WireEncoder& out, const AppendRequest& m) {
   Put(out, m.term);
@@ -295,9 +300,8 @@ void Get(Decoder& in, AppendRequest& m) {
   GetList(in, m.entries, kLeastEntryBytes);
 }
 
-QUORATE_WIRE_FIELDS(AppendReply, m.term,
-                    WithFlag(m.verdict, m.is_recovering, AppendVerdict::kNoSpace), m.match, m.prev,
-                    m.hint)
+QUORATE_WIRE_FIELDS(AppendReply, m.term, WithFlags(m.verdict, m, AppendVerdict::kNoSpace), m.match,
+                    m.prev, m.hint)
 QUORATE_WIRE_FIELDS(CommitNotice, m.term, m.entry)
 
 void Put(WireEncoder& out, const Heartbeat& m) {
@@ -345,8 +349,7 @@ void Get(Decoder& in, SnapshotChunk& m) {
 }
 
 QUORATE_WIRE_FIELDS(SnapshotReply, m.term, m.name,
-                    WithFlag(m.verdict, m.is_recovering, SnapshotVerdict::kLostBranch), m.next,
-                    m.match)
+                    WithFlags(m.verdict, m, SnapshotVerdict::kNeedsAfterLoss), m.next, m.match)
 QUORATE_WIRE_FIELDS(TimeoutNow, m.term)
 QUORATE_WIRE_FIELDS(ReadIndexRequest, m.term, m.id)
 QUORATE_WIRE_FIELDS(ReadIndexReply, m.term, m.id, m.confirmed, m.index)

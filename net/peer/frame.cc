@@ -92,6 +92,7 @@ void PutHello(const HelloFrame& hello, std::string& out) {
   if (hello.protocol < kProtocolWithWatermarks) return;
   encoder.Varint(hello.heard.boot.value());
   encoder.Varint(hello.heard.writes.value());
+  if (hello.protocol >= kProtocolWithRestores) encoder.Varint(hello.restores);
 }
 
 absl::StatusOr<Frame> GetHello(std::string_view body) {
@@ -112,6 +113,7 @@ absl::StatusOr<Frame> GetHello(std::string_view body) {
   if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = ClusterId(in.U64());
   if (hello.protocol >= kProtocolWithWatermarks)
     hello.heard = {BootNumber(in.Varint()), PersistSeq(in.Varint())};
+  if (hello.protocol >= kProtocolWithRestores) hello.restores = GetU32(in);
   if (!in.done() || has_seen > 1) return absl::InvalidArgumentError("malformed hello");
   switch (static_cast<HelloKind>(kind)) {
     case HelloKind::kAsk:

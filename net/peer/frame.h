@@ -34,7 +34,8 @@ inline constexpr std::uint32_t kProtocolVersion = 2;
 inline constexpr std::uint32_t kProtocolWithClusterId = 4;
 // Each later protocol has the number of its cluster version, too.
 inline constexpr std::uint32_t kProtocolWithWatermarks = 7;
-inline constexpr std::uint32_t kNewestProtocolVersion = 7;
+inline constexpr std::uint32_t kProtocolWithRestores = 8;
+inline constexpr std::uint32_t kNewestProtocolVersion = 8;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,
@@ -70,6 +71,7 @@ struct HelloFrame {
   BootNumber seen_after = {};  // 0 without `seen`
   ClusterId cluster_id = {};   // from protocol 4; 0: the sender does not know it yet
   Watermark heard = {};  // from protocol 7: the greatest that the receiver's batches have shown
+  std::uint32_t restores = 0;  // from protocol 8: `LinkOptions::restores`
   friend bool operator==(const HelloFrame&, const HelloFrame&) = default;
 };
 

@@ -43,6 +43,12 @@ const char* NameOf(RejectReason reason) {
       return "other-session";
     case RejectReason::kOwnPast:
       return "own-past";
+    case RejectReason::kOtherRestore:
+      return "other-restore";
+    case RejectReason::kSecondCopy:
+      return "second-copy";
+    case RejectReason::kLaterBoot:
+      return "later-boot";
   }
   UNREACHABLE("RejectReason");
 }
@@ -51,8 +57,10 @@ Link::Link(const Identity& self, BootNumber boot, NodeId peer, const LinkOptions
     : self_(self.node),
       peer_(peer),
       cluster_(self.cluster),
+      is_newcomer_(options.is_newcomer),
       hello_first_(options.hello_first),
       hello_max_(options.hello_max),
+      silence_(options.silence),
       after_(options.last_boot.value_or(BootNumber(boot.value() - 1))),
       conn_{self.incarnation, boot, 1},
       past_boots_(options.past_boots),
@@ -60,6 +68,7 @@ Link::Link(const Identity& self, BootNumber boot, NodeId peer, const LinkOptions
   REQUIRE(self_ != NodeId{} && peer_ != NodeId{} && self_ != peer_);
   REQUIRE(boot > BootNumber{});
   REQUIRE(hello_first_ > Duration{} && hello_max_ >= hello_first_);
+  SetRestores(options.restores);
   if (past_boots_.empty()) past_boots_.push_back({after_, {}});
   const auto met = options.met.find(peer);
   if (met == options.met.end()) return;
@@ -114,6 +123,17 @@ std::optional<RejectReason> Link::IsPast(const HelloFrame& hello) const {
   return std::nullopt;
 }
 
+bool Link::IsOfSecondCopy(MonoTime now, const HelloFrame& hello) const {
+  return up_ && peer_conn_ && hello.conn.incarnation == peer_conn_->incarnation &&
+         hello.conn.boot != peer_conn_->boot && now - heard_at_ < silence_;
+}
+
+// Whatever the cluster version, because the hellos of older protocols could not tell the two clusters apart.
+void Link::SetRestores(std::uint32_t restores) {
+  restores_ = restores;
+  if (restores > 0) protocol_ = std::max(protocol_, kProtocolWithRestores);
+}
+
 void Link::SetCluster(ClusterVersion version, ClusterId id) {
   static_assert(kNewestProtocolVersion == kLatestClusterVersion.value());
   if (version >= kClusterVersion4) protocol_ = std::max(protocol_, version.value());
@@ -122,6 +142,12 @@ void Link::SetCluster(ClusterVersion version, ClusterId id) {
 
 std::optional<RejectReason> Link::WhyForeign(const HelloFrame& hello) const {
   if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
+  const bool may_learn = is_newcomer_ && cluster_id_ == ClusterId() && restores_ == 0;
+  if (hello.restores != restores_ && !may_learn) {
+    // A new member is answered, and repeats its hello with the number.
+    const bool is_new = hello.cluster_id == ClusterId() && hello.restores == 0;
+    return is_new ? RejectReason::kOtherProtocol : RejectReason::kOtherRestore;
+  }
   if (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_) return std::nullopt;
   if (hello.cluster_id != ClusterId()) return RejectReason::kOtherCluster;
   if (hello.protocol < kProtocolWithClusterId) return RejectReason::kOtherProtocol;
@@ -129,19 +155,25 @@ std::optional<RejectReason> Link::WhyForeign(const HelloFrame& hello) const {
 }
 
 // Why a hello changes nothing here, if so.
-std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
+std::optional<RejectReason> Link::Judge(MonoTime now, const HelloFrame& hello) const {
   if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
   if (hello.from != peer_ || hello.to != self_) return RejectReason::kOtherNode;
   if (const std::optional<RejectReason> foreign = WhyForeign(hello)) return foreign;
   if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
     return RejectReason::kOtherProtocol;
   const std::optional<RejectReason> past = IsPast(hello);
+  if (past.value_or(RejectReason::kOtherDisk) == RejectReason::kOtherDisk &&
+      IsOfSecondCopy(now, hello))
+    return RejectReason::kSecondCopy;
   // A new member learns the cluster's ID over this link. The peer refuses it until its recovery is durable.
   const bool is_joining = cluster_id_ == ClusterId() && hello.cluster_id != ClusterId() &&
                           hello.protocol >= kProtocolWithWatermarks;
   if (past && !(past == RejectReason::kOtherDisk && (AllowsRecovery(hello) || is_joining)))
     return past;
   if (!hello.seen.has_value()) return std::nullopt;
+  if (AllowsRecovery(hello) && hello.seen->incarnation == conn_.incarnation &&
+      hello.seen->boot > conn_.boot)
+    return RejectReason::kLaterBoot;
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;
   const bool was_resumed = hello.heard.boot == conn_.boot && hello.heard.writes > announced_ &&
                            hello.seen->incarnation == conn_.incarnation;
@@ -175,18 +207,21 @@ std::optional<Watermark> Link::FindLostWatermark(const HelloFrame& hello) const 
   return std::nullopt;
 }
 
-void Link::WatchForOriginal(MonoTime now, const HelloFrame& hello) {
-  const bool is_for_original = has_recorded_old_disk_ && !up_ && hello.kind == HelloKind::kAnswer &&
-                               hello.seen && hello.seen->boot < conn_.boot;
-  hellos_for_original_ = is_for_original ? hellos_for_original_ + 1 : 0;
-  if (hellos_for_original_ == 1) first_hello_for_original_ = now;
-  is_displaced_ =
-      hellos_for_original_ >= kHellosToYield && now - first_hello_for_original_ >= kTimeToYield;
+void Link::WatchForOtherBoot(MonoTime now, const HelloFrame& hello) {
+  const BootNumber accepted = hello.seen ? hello.seen->boot : conn_.boot;
+  if (hello.kind == HelloKind::kAsk && accepted > conn_.boot) later_boot_ = accepted;
+  const bool is_for_other_boot = !up_ && hello.kind == HelloKind::kAnswer && accepted != conn_.boot;
+  hellos_for_other_boot_ = is_for_other_boot ? hellos_for_other_boot_ + 1 : 0;
+  if (hellos_for_other_boot_ == 1) first_hello_for_other_boot_ = now;
+  const bool has_lasted =
+      hellos_for_other_boot_ >= kHellosToYield && now - first_hello_for_other_boot_ >= kTimeToYield;
+  displaced_by_ = has_lasted ? accepted : BootNumber();
 }
 
 void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
-  const std::optional<RejectReason> refused = Judge(hello);
-  // A later boot may be a running copy, or this node's own under a clock that was ahead. Either may have made promises.
+  const std::optional<RejectReason> refused = Judge(now, hello);
+  if (AllowsRecovery(hello) && (!refused || refused == RejectReason::kLaterBoot))
+    WatchForOtherBoot(now, hello);
   if (AllowsRecovery(hello) &&
       refused.value_or(RejectReason::kOtherDisk) == RejectReason::kOtherDisk) {
     if (const std::optional<Watermark> lost = FindLostWatermark(hello)) {
@@ -199,17 +234,17 @@ void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
     // A peer whose disk went back in time learns so from what this side has seen (kOwnPast there).
     const std::optional<RejectReason> past = IsPast(hello);
     const std::optional<RejectReason> foreign = WhyForeign(hello);
-    if (foreign ? foreign != RejectReason::kOtherCluster
-                : past && past != RejectReason::kOlderAttempt)
+    if (foreign
+            ? foreign != RejectReason::kOtherCluster && foreign != RejectReason::kOtherRestore
+            : refused == RejectReason::kSecondCopy || (past && past != RejectReason::kOlderAttempt))
       SayUnlessJustSaid(now, out);
     return;
   }
   protocol_ = std::max(protocol_, hello.protocol >= kProtocolWithClusterId ? hello.protocol : 0);
   peer_has_cluster_id_ |= hello.cluster_id != ClusterId();
   Accept(now, hello, out);
-  WatchForOriginal(now, hello);
   const bool knows_mine = enabled_ && hello.seen == conn_;  // before that, nobody can: a forgery
-  if (knows_mine && !up_) GoUp(out);
+  if (knows_mine && !up_) GoUp(now, out);
   // An answer is never answered while up, so hellos die out. One that shows an older attempt of mine is a
   // hello from before the peer knew better, or the peer missed the hello of the current one: say it again.
   if (hello.kind == HelloKind::kAsk) {
@@ -237,7 +272,8 @@ void Link::OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out) {
   // The peer packs batches only once it knows that this side accepted its attempt, and with the attempt of
   // this side that it has accepted itself: it is up, in this very pair. Its answer was lost or overtaken.
   if (batch.synced != PersistSeq()) protocol_ = std::max(protocol_, kProtocolWithWatermarks);
-  if (!up_) GoUp(out);
+  if (!up_) GoUp(now, out);
+  heard_at_ = now;
   peer_life_->heard = std::max(peer_life_->heard, {batch.from_conn.boot, batch.synced});
   out.emplace_back(FrameReceived{peer_, last_session_, std::move(batch.messages)});
 }
@@ -252,9 +288,10 @@ void Link::Accept(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
   peer_after_ = hello.conn_after;
 }
 
-void Link::GoUp(LinkOutputs& out) {
+void Link::GoUp(MonoTime now, LinkOutputs& out) {
   INVARIANT(!up_ && enabled_ && peer_conn_.has_value());
   up_ = true;
+  heard_at_ = now;
   last_session_ = quorate::Next(last_session_);
   next_hello_ = kNever;
   Life life{peer_conn_->incarnation, peer_conn_->boot, peer_after_};
@@ -293,7 +330,8 @@ HelloFrame Link::Hello() const {
           .conn_after = after_,
           .seen_after = peer_after_,
           .cluster_id = cluster_id_,
-          .heard = returns_watermark ? peer_life_->heard : Watermark()};
+          .heard = returns_watermark ? peer_life_->heard : Watermark(),
+          .restores = restores_};
 }
 
 void Link::SayUnlessJustSaid(MonoTime now, LinkOutputs& out) {

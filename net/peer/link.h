@@ -13,10 +13,10 @@
 // Invariants: at most one session at a time; sessions rise; if both sides are up, it is in the same pair;
 //   what a session delivers was packed by the peer in the one session that is the same pair. Within a
 //   session frames may be lost, doubled and reordered: Raft bears that.
-// Two disks under one number: a member's disk was wiped, put back or copied, and maybe runs still. If boots are numbered by the
-//   date, a life whose disk has forgotten an earlier one that a peer knows is a stranger's: it is not accepted, and learns why.
-//   So it does not put the member out. A peer that has not met the member's latest life may take the stranger in. Then the
-//   member goes on without that link; but what was promised to the stranger may count, so that the member's next life is refused.
+// Two copies of one node: a side that is up refuses every other boot of its peer while the present one still answers. A node
+//   that stays refused in favour of another boot reports that (`displaced_by`). If the peer has seen a later boot and is not linked
+//   with it any more, the node needs a greater boot number (`later_boot`), and then recovers like an old disk. Below protocol 7
+//   there is no recovery, so a life whose disk has forgotten an earlier one that a peer knows is refused for good (kOwnPast).
 // Old disks, from protocol 7: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
 //   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
 //   it meanwhile, but keeps that watermark until a batch of the new boot arrives. A greater count of *this* boot than was sent
@@ -24,7 +24,8 @@
 //   these, so a batch brings no link up.
 // Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
 //   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
-//   lags then repeats it in the newer protocol.
+//   lags then repeats it in the newer protocol. A cluster that was restored as a whole has the ID of the one that it was copied
+//   from, so hellos must also agree on the number of such restores.
 // Liveness: a side that is not up says hello again and again, doubling its pause up to a limit; one that is
 //   up answers. So both come up once enough frames get through. Silence ends no session: the driver calls
 //   Reset when it learns that the carrier broke.
@@ -62,6 +63,9 @@ struct LinkOptions {
   std::optional<BootNumber> last_boot = {};
   Lives met = {};  // the latest of each peer that earlier lives of this node were linked with
   std::vector<Watermark> past_boots = {};  // `Recovered::past_boots`
+  std::uint32_t restores = 0;              // how often the whole cluster was restored
+  bool is_newcomer = false;       // it has no catalogue yet, and takes `restores` from its peers
+  Duration silence = Seconds(3);  // after which a linked boot no longer counts as running
 };
 
 enum class RejectReason : std::uint8_t {
@@ -74,8 +78,11 @@ enum class RejectReason : std::uint8_t {
   kOlderAttempt,  // hello of an attempt that is over
   kOtherSession,  // batch of a session that is over, or not agreed on yet
   kOwnPast,  // the peer has seen a later state of *this* node: its disk or memory went back in time
+  kOtherRestore,  // one of the two clusters was restored from a copy of the other
+  kSecondCopy,    // another boot of the peer is linked, and still answers
+  kLaterBoot,     // the peer has accepted a later boot of *this* node
 };
-inline constexpr std::size_t kRejectReasons = 9;
+inline constexpr std::size_t kRejectReasons = 12;
 const char* NameOf(RejectReason reason);
 
 struct SayHello {
@@ -113,6 +120,7 @@ class Link {
 
   // For its hellos from now on.
   void SetCluster(ClusterVersion version, ClusterId id);
+  void SetRestores(std::uint32_t restores);
   // The recovery from an old disk is durable, so no claim about earlier boots matters any more.
   void OnOldDiskRecorded() { has_recorded_old_disk_ = true; }
 
@@ -123,8 +131,12 @@ class Link {
   const std::optional<ConnNumber>& peer_conn() const { return peer_conn_; }
   // Of the latest session, or as `LinkOptions::met` had it; nullopt: there was none.
   const std::optional<Life>& peer_life() const { return peer_life_; }
-  // This node runs on a copy, and the peer stays linked with the original: an earlier boot is still running.
-  bool is_displaced() const { return is_displaced_; }
+  // Another boot of this node that the peer has stayed linked with for a long time; 0: none.
+  BootNumber displaced_by() const { return displaced_by_; }
+  // A later boot of this node that the peer has accepted, and is no longer linked with; 0: none.
+  BootNumber later_boot() const { return later_boot_; }
+  // Whether the hello is of another boot than the one that is linked, and still answers.
+  bool IsOfSecondCopy(MonoTime now, const HelloFrame& hello) const;
   // Why the sender may belong to another cluster. Such a hello changes nothing here.
   std::optional<RejectReason> WhyForeign(const HelloFrame& hello) const;
   // It says nothing new: the life or attempt is over, or of another disk than the one that is known.
@@ -138,12 +150,12 @@ class Link {
  private:
   void OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out);
   void OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out);
-  std::optional<RejectReason> Judge(const HelloFrame& hello) const;
+  std::optional<RejectReason> Judge(MonoTime now, const HelloFrame& hello) const;
   bool AllowsRecovery(const HelloFrame& hello) const;
   std::optional<Watermark> FindLostWatermark(const HelloFrame& hello) const;
-  void WatchForOriginal(MonoTime now, const HelloFrame& hello);
+  void WatchForOtherBoot(MonoTime now, const HelloFrame& hello);
   void Accept(MonoTime now, const HelloFrame& hello, LinkOutputs& out);
-  void GoUp(LinkOutputs& out);
+  void GoUp(MonoTime now, LinkOutputs& out);
   void GoDown(MonoTime now, LinkOutputs& out);
   void Say(MonoTime now, LinkOutputs& out);
   void SayUnlessJustSaid(MonoTime now, LinkOutputs& out);
@@ -153,10 +165,14 @@ class Link {
   std::uint64_t cluster_ = 0;
   ClusterId cluster_id_;
   bool peer_has_cluster_id_ = false;
+  std::uint32_t restores_ = 0;
+  bool is_newcomer_;
   std::uint32_t protocol_ = kProtocolVersion;
   Duration hello_first_;
   Duration hello_max_;
-  BootNumber after_;  // of this side's life, and of the peer's: the one before it
+  Duration silence_;
+  MonoTime heard_at_;  // in the current session
+  BootNumber after_;   // of this side's life, and of the peer's: the one before it
   BootNumber peer_after_;
   ConnNumber conn_;
   std::optional<ConnNumber> peer_conn_;
@@ -164,9 +180,10 @@ class Link {
   std::vector<Watermark> past_boots_;
   PersistSeq announced_;  // the greatest count that a batch to the peer has carried
   bool has_recorded_old_disk_ = false;
-  int hellos_for_original_ = 0;  // in a row
-  MonoTime first_hello_for_original_;
-  bool is_displaced_ = false;
+  int hellos_for_other_boot_ = 0;  // in a row
+  MonoTime first_hello_for_other_boot_;
+  BootNumber displaced_by_;
+  BootNumber later_boot_;
   LinkSession last_session_;
   bool enabled_ = false;
   bool up_ = false;

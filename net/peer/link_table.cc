@@ -26,6 +26,7 @@ void LinkTable::AddPeer(MonoTime now, NodeId peer, LinkOutputs& out) {
     Link& link = links_.emplace(peer, std::move(removed->second)).first->second;
     removed_.erase(removed);
     link.SetCluster(version_, cluster_id_);
+    link.SetRestores(options_.restores);
     link.Reset(now, out);
     if (enabled_) link.Enable(now, out);
   }
@@ -35,12 +36,13 @@ void LinkTable::AddPeer(MonoTime now, NodeId peer, LinkOutputs& out) {
 bool LinkTable::AdmitsGuest(const HelloFrame& hello) const {
   return hello.cluster == self_.cluster && hello.to == self_.node && hello.from != NodeId() &&
          hello.from != self_.node &&
-         (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_);
+         (cluster_id_ == ClusterId() ||
+          (hello.cluster_id == cluster_id_ && hello.restores == options_.restores));
 }
 
 bool LinkTable::IsOfFormerCluster(const HelloFrame& hello) const {
-  return hello.cluster != self_.cluster && cluster_id_ != ClusterId() &&
-         hello.cluster_id == cluster_id_;
+  return (hello.cluster != self_.cluster || hello.restores < options_.restores) &&
+         cluster_id_ != ClusterId() && hello.cluster_id == cluster_id_;
 }
 
 void LinkTable::AddGuest(MonoTime now, NodeId peer, LinkOutputs& out) {
@@ -114,9 +116,11 @@ void LinkTable::OnFrame(MonoTime now, Frame frame, LinkOutputs& out) {
     const LinkSession session = link->session();
     const auto* const hello = std::get_if<HelloFrame>(&frame);
     const ClusterId senders_id = hello == nullptr ? ClusterId() : hello->cluster_id;
+    const bool is_hello = hello != nullptr;
+    if (is_hello) LearnRestores(*hello);
     link->OnFrame(now, std::move(frame), out);
     if (link->session() != session) lives_due_at_ = now;
-    is_disk_outdated_ |= link->is_displaced();
+    if (is_hello) FollowOtherBoots(*link);
     if (link->up()) {
       Remove(witnesses_, sender);
     } else if (out.size() > first &&
@@ -159,6 +163,21 @@ void LinkTable::CountRejects(std::span<const LinkOutput> fresh) {
     const auto* const rejected = std::get_if<FrameRejected>(&output);
     if (rejected != nullptr) ++rejected_[static_cast<std::size_t>(rejected->reason)];
   }
+}
+
+void LinkTable::LearnRestores(const HelloFrame& hello) {
+  if (!options_.is_newcomer || hello.restores == 0 || options_.restores != 0 ||
+      cluster_id_ != ClusterId() || hello.cluster != self_.cluster)
+    return;
+  options_.restores = hello.restores;
+  for (auto& [peer, link] : links_) link.SetRestores(hello.restores);
+}
+
+void LinkTable::FollowOtherBoots(const Link& link) {
+  later_boot_ = std::max(later_boot_, link.later_boot());
+  if (link.displaced_by() == BootNumber()) return;
+  is_displaced_ |= link.displaced_by() < boot_ ||
+                   std::ranges::none_of(links_, [](const auto& one) { return one.second.up(); });
 }
 
 void LinkTable::OnLaterBootClaimed(NodeId peer, ClusterId peers_id) {

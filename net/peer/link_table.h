@@ -33,7 +33,8 @@ class LinkTable {
   // Whether a node that is not a known member may have a link. It may be a member that this node has not heard of yet, or
   // one that has to be told of its removal.
   bool AdmitsGuest(const HelloFrame& hello) const;
-  // Whether one of the two clusters was forced from the other, which changes the name and keeps the ID.
+  // Whether one of the two clusters was forced from the other, which changes the name and keeps the ID, or this one was restored
+  // from a copy of the sender's.
   bool IsOfFormerCluster(const HelloFrame& hello) const;
   // As `AddPeer`, but the guest's claims about this node's disk do not count. `AddPeer` makes it a member.
   void AddGuest(MonoTime now, NodeId peer, LinkOutputs& out);
@@ -67,6 +68,12 @@ class LinkTable {
   // (link.h). Without an ID, the sender of such a claim may belong to another cluster. It is then believed only if so many
   // members make it that the rest are no majority.
   bool is_disk_outdated() const { return is_disk_outdated_; }
+  // Whether this node must yield to another copy of it that is running: one that started earlier, or that has all the links.
+  bool is_displaced() const { return is_displaced_; }
+  // Not 0: this node can link again only with a greater boot number. That boot was a copy's, or had a clock that was ahead.
+  BootNumber later_boot() const { return later_boot_; }
+  // `LinkOptions::restores`, or what a new member has learned. That has to be durable before the cluster's ID is.
+  std::uint32_t restores() const { return options_.restores; }
 
   // nullptr: unknown.
   const Link* link(NodeId peer) const;
@@ -76,6 +83,8 @@ class LinkTable {
  private:
   Link* Find(NodeId peer);
   void CountRejects(std::span<const LinkOutput> fresh);
+  void LearnRestores(const HelloFrame& hello);
+  void FollowOtherBoots(const Link& link);
   void OnLaterBootClaimed(NodeId peer, ClusterId peers_id);
   void FindNextTimer();
 
@@ -89,6 +98,8 @@ class LinkTable {
   NodeSet
       witnesses_;  // members that have claimed a later boot of this node, and have not linked since
   bool is_disk_outdated_ = false;
+  bool is_displaced_ = false;
+  BootNumber later_boot_;
   PersistSeq synced_;
   bool has_recorded_old_disk_ = false;
   MonoTime lives_due_at_;  // `options_.met` has those that were taken last

@@ -127,6 +127,7 @@ std::string Text(const Input& input) {
             return std::string(in.is_full ? "the state store takes no writes"
                                           : "the state store takes writes again");
           },
+          [](const ClearContradictions&) { return std::string("the contradictions are cleared"); },
           [](const LogDamaged&) { return std::string("the log's files are damaged"); },
           [](const StateDamaged& in) {
             return absl::StrCat(quorate::Show(in.group), " state of generation ",

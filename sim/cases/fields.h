@@ -137,7 +137,8 @@ void Fields(auto& io, Is<RecoveredOrigin> auto& x) {
 }
 void Fields(auto& io, Is<RecoveredGroup> auto& x) {
   auto& [group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
-         next_expiry_ms, is_restored, restored_revision, late, coverage, has_tombstones] = x;
+         next_expiry_ms, is_restored, restored_revision, late, coverage, has_tombstones,
+         is_contradicted] = x;
   REQUIRE(!is_restored);  // no scenario restores the data directories
   io(group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
      next_expiry_ms);
@@ -146,10 +147,13 @@ QUORATE_FIELDS(Identity, cluster, node, incarnation)
 QUORATE_FIELDS(RecoveredSizes, group, era, origin, bytes)
 void Fields(auto& io, Is<Recovered> auto& x) {
   auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed,
-         has_unreadable_entries, past_boots, boot_nonce] = x;
+         has_unreadable_entries, past_boots, boot_nonce, is_copy] = x;
   io(identity, last_boot, groups);
-  const auto has_writers = [&x] {
-    return x.boot_nonce != 0 || std::ranges::any_of(x.groups, [](const auto& group) {
+  const auto has_marks = [&x] {
+    return x.is_copy || std::ranges::any_of(x.groups, &RecoveredGroup::is_contradicted);
+  };
+  const auto has_writers = [&x, &has_marks] {
+    return has_marks() || x.boot_nonce != 0 || std::ranges::any_of(x.groups, [](const auto& group) {
              return HasTables(group) || group.has_tombstones;
            });
   };
@@ -171,7 +175,10 @@ void Fields(auto& io, Is<Recovered> auto& x) {
   if (!io.HasMore(has_writers())) return io.Require(!past_boots.empty());
   io(boot_nonce);
   for (auto& group : groups) io(group.late.table, group.coverage, group.has_tombstones);
-  io.Require(has_writers());
+  if (!io.HasMore(has_marks())) return io.Require(has_writers());
+  io(is_copy);
+  for (auto& group : groups) io(group.is_contradicted);
+  io.Require(has_marks());
 }
 
 // Records.
@@ -250,7 +257,7 @@ inline constexpr std::uint8_t kTag =
                LogRead, Applied, Answered, SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed,
                GenerationSwitched, ClientRequests, TransferLeadership, ChangeConfiguration,
                OriginRead, Prepared, Merged, WasteFound, StateBacklog, LogDamaged, StateDamaged,
-               RebuildStepDone, OldDisk>() +
+               RebuildStepDone, OldDisk, ClearContradictions>() +
     // Records
     PositionIn<T, BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
                DropGroup, AppendOrigin, DropOriginPrefix, ActInMode, DropEra, SetTimeFloor,

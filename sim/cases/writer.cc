@@ -127,8 +127,8 @@ NamedValues ValuesOf(const Options& options) {
                log_cache_bytes, snapshot_every, snapshot_bytes, log_keep, max_view_age,
                snapshot_chunk_bytes, max_requests, max_reads_per_round, max_parked_requests,
                max_lent_sessions, kv, era, seed, max_cluster_version, log_budget_bytes,
-               log_cache_budget_bytes, log_keep_lagging, rebalance_every,
-               max_fallback_bytes QUORATE_NODE_LIMITS(QUORATE_BIND_LIMIT)] = options;
+               log_cache_budget_bytes, log_keep_lagging, rebalance_every, max_fallback_bytes,
+               start_wait, term_stride QUORATE_NODE_LIMITS(QUORATE_BIND_LIMIT)] = options;
   add("heartbeat", heartbeat);
   add("election_timeout_min", election_timeout_min);
   add("election_timeout_max", election_timeout_max);
@@ -203,6 +203,8 @@ NamedValues ValuesOf(const Options& options) {
   add("log_keep_lagging", log_keep_lagging);
   add("rebalance_every", rebalance_every);
   add("max_fallback_bytes", max_fallback_bytes);
+  add("start_wait", start_wait);
+  add("term_stride", term_stride);
   QUORATE_NODE_LIMITS(QUORATE_ADD_NODE_LIMIT)
   QUORATE_ERA_LIMITS(QUORATE_ADD_ERA_LIMIT)
   QUORATE_KV_LIMITS(QUORATE_ADD_KV_LIMIT)

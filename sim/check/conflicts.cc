@@ -140,12 +140,12 @@ void ConflictCheck::CheckLosers(EraId era, const std::string& key,
     if (!write.is_put() || !merged.Holds(write.dot) || write.version <= last_without_seen ||
         write.version == winner || excused.contains(write.version))
       continue;
-    // A restored node's write counts as having seen its earlier ones, even those that it has forgotten.
+    // A node's write counts as having seen its earlier ones, even if it has not noticed that it has forgotten them.
     const auto hides = [&](const Eras::Write& other) {
       return other.version > write.version && other.dot.origin != write.dot.origin &&
              other.dot.origin.origin == write.dot.origin.origin;
     };
-    if (eras_.IsOfRestoredNode(era, write.dot.origin) && std::ranges::any_of(writes, hides))
+    if (eras_.IsOfUnawareNode(era, write.dot.origin) && std::ranges::any_of(writes, hides))
       continue;
     const bool is_recorded = recorded_[era.group].contains(TombstoneKey(write.version, key));
     verdicts_.Expect(Check::kConflictIsListed, is_recorded, [&] {

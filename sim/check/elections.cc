@@ -142,14 +142,16 @@ bool Follows(const PeerMessage& message, const GroupView& view) {
          std::holds_alternative<SnapshotReply>(message.message);
 }
 
+bool IsFlagged(const auto& reply) { return reply.is_recovering || reply.is_waiting; }
+
 bool SaysItRecovers(const PeerMessage& message, GroupId group) {
   if (const auto* reply = std::get_if<HeartbeatReply>(&message.message)) {
     return std::ranges::any_of(
-        reply->items, [&](const auto& item) { return item.group == group && item.is_recovering; });
+        reply->items, [&](const auto& item) { return item.group == group && IsFlagged(item); });
   }
   const auto* const append = std::get_if<AppendReply>(&message.message);
-  return append != nullptr ? append->is_recovering
-                           : std::get<SnapshotReply>(message.message).is_recovering;
+  return append != nullptr ? IsFlagged(*append)
+                           : IsFlagged(std::get<SnapshotReply>(message.message));
 }
 
 const HeartbeatItem* ItemOf(const PeerMessage& message, GroupId group) {
@@ -223,7 +225,7 @@ void Elections::NoteGrants(const StepOf& step, Seat& seat) {
     if (reply->campaign != asked.campaign || reply->kind != asked.kind) continue;
     if (reply->proposed != asked.proposed || IsAmong(asked.granted, step.frame->from)) continue;
     if (reply->granted) seat.asked.granted.push_back(step.frame->from);
-    if (reply->is_recovering) Insert(seat.asked.recovering, step.frame->from);
+    if (IsFlagged(*reply)) Insert(seat.asked.recovering, step.frame->from);
   }
 }
 
@@ -287,7 +289,7 @@ void Elections::NoteContacts(const StepOf& step, const GroupView& view, Seat& se
     Remove(seat.recovering, node);
     if (is_recovering) Insert(seat.recovering, node);
   };
-  note_recovery(step.id, view.is_recovering);
+  note_recovery(step.id, view.is_untrusted());
   if (step.frame == nullptr || MessagesFor(*step.frame, view.group) == 0) return;
   bool follows = false;
   for (const PeerMessage& message : step.frame->messages) {

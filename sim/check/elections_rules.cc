@@ -128,11 +128,11 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
     return absl::StrCat("campaigns in term ", view.term.value(),
                         " without a won pre-vote or a transfer order");
   });
-  if (!view.is_recovering) return;
+  if (!view.is_untrusted()) return;
   Expect(Check::kRecoveringCandidateNeedsAll, step, view,
          AreQuorum(view, could_win, view.configuration->Members()), [&] {
-           return absl::StrCat("is recovering, and campaigns in term ", view.term.value(),
-                               " without the pre-votes of all voters");
+           return absl::StrCat("is recovering or waiting, and campaigns in term ",
+                               view.term.value(), " without the pre-votes of all voters");
          });
 }
 
@@ -144,7 +144,7 @@ void Elections::CheckWon(const StepOf& step, const GroupView& view, const Seat& 
                    (asked.own_vote != PersistSeq() && asked.own_vote <= step.node.durable);
   const bool won = AreQuorum(
       view, [&](NodeId voter) { return voter == step.id ? own : IsAmong(asked.granted, voter); },
-      view.is_recovering ? view.configuration->Members() : asked.recovering);
+      view.is_untrusted() ? view.configuration->Members() : asked.recovering);
   Expect(Check::kRoles, step, view, !won, [&] {
     return absl::StrCat("is still ", NameOf(view.role),
                         " although a quorum has granted its campaign ", asked.campaign.value());

@@ -250,6 +250,20 @@ bool Eras::WasRestored(NodeId node, EraId era) const {
   return IsKnown(era) && Contains(groups_.at(era).restored, node);
 }
 
+void Eras::OnActedUnaware(NodeId node) {
+  for (auto& [era, group] : groups_) {
+    if (Contains(group.restored, node)) Insert(group.unaware, node);
+  }
+}
+
+bool Eras::HasActedUnaware(NodeId node, EraId era) const {
+  return IsKnown(era) && Contains(groups_.at(era).unaware, node);
+}
+
+bool Eras::IsOfUnawareNode(EraId era, WriterId writer) const {
+  return IsOfRestoredNode(era, writer) && HasActedUnaware(groups_.at(era).makers.at(writer), era);
+}
+
 bool Eras::IsOfRestoredNode(EraId era, WriterId writer) const {
   if (!HasRestore(era)) return false;
   const auto maker = groups_.at(era).makers.find(writer);

@@ -97,7 +97,12 @@ class Eras {
   void OnRestored(NodeId node, GroupId group, const std::vector<RecoveredOrigin>& logs,
                   Index applied);
   bool WasRestored(NodeId node, EraId era) const;
-  // Whether any node was.
+  // The restored node serves or links, and does not know yet that it has forgotten anything.
+  void OnActedUnaware(NodeId node);
+  bool HasActedUnaware(NodeId node, EraId era) const;
+  // Whether the node that has made the log has.
+  bool IsOfUnawareNode(EraId era, WriterId writer) const;
+  // Whether any node was restored.
   bool HasRestore(EraId era) const { return IsKnown(era) && !groups_.at(era).restored.empty(); }
   // Whether the node that has made the log was. Its entries may then appear at any time.
   bool IsOfRestoredNode(EraId era, WriterId writer) const;
@@ -245,6 +250,7 @@ class Eras {
     CreatedLogs logs;
     EraCoverage coverage;
     NodeSet restored;
+    NodeSet unaware;  // of these
     ModeState latest_mode;
     std::map<std::string, std::vector<Write>> writes;
     std::map<std::pair<std::uint64_t, Index>, absl::InlinedVector<Digest, 1>>

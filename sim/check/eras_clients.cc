@@ -118,10 +118,10 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   if (!dot) return;
   const bool needs_quorum =
       asked.request.copies == kQuorumOfCopies || asked.request.copies == kAllCopies;
-  // A restored node has forgotten the fence, so its copy can make a late write's quorum.
+  // A node that has not noticed its rollback has forgotten the fence, so its copy can make a late write's quorum.
   const auto has_copy = [&](NodeId one) { return IsOnDiskOf(one, era, *dot); };
   if (group.ended &&
-      ((needs_quorum && std::ranges::none_of(group.restored, has_copy)) ||
+      ((needs_quorum && std::ranges::none_of(group.unaware, has_copy)) ||
        !(IsAbsent(id, era) ||
          WasRestored(id, era)))) {  // it waited for others, and was told once it stood in the cut
     const bool is_lost = StandsOnlyWithLost(era, *dot);
@@ -274,9 +274,9 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
     for (const Write& other : writes) {
       if (other.dot.origin == dot.origin && other.dot.seq < dot.seq) last_own = &other;
     }
-    // A restored node's write comes back if the later one was removed before it was covered.
+    // The write of a node that had not noticed its rollback comes back if the later one was removed before it was covered.
     const std::vector<Index> removed =
-        group.restored.empty() ? std::vector<Index>() : group.coverage.RemovedAt(key, writes);
+        group.unaware.empty() ? std::vector<Index>() : group.coverage.RemovedAt(key, writes);
     const auto hides = [&removed, first = writes.data()](const Write* later, const Write& other) {
       if (later == nullptr || !other.IsBefore(*later)) return false;
       if (removed.empty()) return true;

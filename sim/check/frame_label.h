@@ -21,4 +21,7 @@ struct FrameLabel {
 // Where a node keeps what it has heard of its peers: a crash leaves only the disk.
 enum class Memory : std::uint8_t { kProcess, kDisk };
 
+// kFiles shows in the birth times of the files. Only peers can reveal a kRollback.
+enum class RestoreKind : std::uint8_t { kRollback, kFiles };
+
 }  // namespace quorate::sim

@@ -19,6 +19,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.configuration = &raft.configuration();
   view.receiving = raft.incoming().has_value();
   view.eventual = raft.mode().mode == Mode::kEventual && !raft.replays();
+  view.is_eventual_as_applied = raft.mode().mode == Mode::kEventual;
   view.era = raft.mode().era;
   const ModeState& mode = raft.mode();
   const bool keeps_log = mode.phase == Phase::kFenced || Contains(mode.absent, raft.self());
@@ -26,8 +27,9 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
   view.has_lost_state = raft.state_fault() == StateFault::kLost;
   view.needs_snapshot = raft.needs_state();
-  view.is_recovering = raft.hard_state().is_recovering;
-  view.has_recovering_voter = HasRecoveringVoter(raft);
+  view.is_recovering = raft.recovery().is_recovering();
+  view.is_waiting = raft.recovery().is_waiting();
+  view.stores_recovery = raft.hard_state().is_recovering;
   view.wakeup = raft.next_wakeup();
   view.handing_over = false;
   view.peers.clear();
@@ -63,12 +65,6 @@ NodeView ViewOf(const Replica& replica) {
   return {.stopped = replica.stopped(),
           .requests_under_way = replica.requests_under_way(),
           .is_repairing_log = replica.log_repair().is_active()};
-}
-
-bool HasRecoveringVoter(const Raft& raft) {
-  const auto* const candidacy = std::get_if<Candidacy>(&raft.role_state());
-  return raft.hard_state().is_recovering ||
-         (candidacy != nullptr && !candidacy->recovering.empty());
 }
 
 }  // namespace quorate::sim

@@ -47,12 +47,14 @@ struct GroupView {
   bool installing = false;  // its state is being replaced: applied may lag behind the start
   bool receiving = false;   // a state is coming in, or has come in: that one, too
   bool eventual = false;    // it acts in an eventual era of its namespace
-  std::uint32_t era = 0;    // as far as applied
-  Index kept_fence = {};    // of a switch that has no cut yet, or leaves this replica out; 0: none
+  bool is_eventual_as_applied = false;  // even during a replay
+  std::uint32_t era = 0;                // as far as applied
+  Index kept_fence = {};  // of a switch that has no cut yet, or leaves this replica out; 0: none
   bool has_lost_state = false;
   bool needs_snapshot = false;
-  bool is_recovering = false;  // from an old copy of its disk
-  bool has_recovering_voter = false;
+  bool is_recovering = false;    // from an old copy of its disk
+  bool is_waiting = false;       // since its start
+  bool stores_recovery = false;  // in its hard state
 
   MonoTime wakeup = kNever;  // when it wants to be called at the latest; kNever: nothing is known
 
@@ -64,6 +66,8 @@ struct GroupView {
   std::size_t proposers = 0;  // those who wait
   std::size_t waiting_reads = 0;
   std::size_t round_reads = 0;
+
+  bool is_untrusted() const { return is_recovering || is_waiting; }
 };
 
 // Of the node as a whole.
@@ -76,8 +80,5 @@ struct NodeView {
 // Fills `view` in place, so that its memory serves again.
 void ViewOf(const Raft& raft, GroupView& view);
 NodeView ViewOf(const Replica& replica);
-
-// Whether it is recovering itself, or a voter has said so in its campaign.
-bool HasRecoveringVoter(const Raft& raft);
 
 }  // namespace quorate::sim

@@ -173,17 +173,25 @@ constexpr CheckRow kCheckRows[] = {
      "restore",
      "a node took its disk for an old copy without cause"},
     {Check::kRecoveringNodeDoesNotCount, "OLD-3",
-     "no election, commit or read counts a recovering node, unless all voters agree",
+     "no election, commit or read counts a restored node before its barrier, whether or not it has "
+     "noticed, unless all voters agree",
      "an election, a commit or a read counted a recovering node"},
     {Check::kRecoveringCandidateNeedsAll, "OLD-4",
-     "a recovering node wins a pre-vote or an election only with all voters",
+     "a recovering or waiting node wins a pre-vote or an election only with all voters",
      "a recovering node won an election without all voters"},
     {Check::kRecoveryNeedsNewEntry, "OLD-5",
      "a restored node is recovering in each group until it holds a committed entry that was "
-     "created after the restore, and at most until a heartbeat shows it one",
+     "created after the restore; a recovery or a wait lasts at most until a heartbeat shows it one",
      "a restored node ended its recovery too early or too late"},
     {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time",
      "a node did not finish its recovery in time"},
+    {Check::kRecoveringNodeServesNothing, "OLD-7",
+     "a node that knows its disk to be old serves no read or write of a namespace until it has "
+     "applied an entry that was created after the restore",
+     "a recovering node served a client from its old state"},
+    {Check::kNoContradiction, "OLD-8",
+     "inside the fault model, no node finds a leader to contradict its committed entries",
+     "a node took its leader for one that has lost committed entries"},
 
     // ## State machine and sessions
     {Check::kExactlyOnce, "I-50",
@@ -510,7 +518,7 @@ constexpr CheckRow kCheckRows[] = {
      "a replica broke a rule for receiving or sending snapshots"},
     {Check::kLeadershipRules, "STEP-2",
      "a leader hands over when it must, to the best usable voter and within a deadline; it "
-     "quiesces only when idle; a voter without a leader campaigns",
+     "quiesces only when idle; a voter without a leader campaigns, and skips terms",
      "a node broke a rule for handing over leadership, quiescing or campaigning"},
     {Check::kProposalRules, "STEP-3",
      "a leader logs a change of members, a step of a switch or an expiry only when its "
@@ -702,6 +710,10 @@ constexpr CheckRow kCheckRows[] = {
      "beyond the fault model, healed members that serve a namespace at one position have equal "
      "digests, or one of them raises an alarm",
      "two members serve different data, and neither raises an alarm"},
+    {Check::kContradictionIsReported, "KEEP-4",
+     "beyond the fault model, a node that sees a leader contradict its committed entries keeps "
+     "running, does not follow that leader, and records the contradiction",
+     "a node stopped at a contradiction, or did not record it"},
     {Check::kAssertion, "ASSERT", "no assertion of the engine fails", "an assertion did not hold"},
 };
 
@@ -743,10 +755,10 @@ CheckSet ChecksBeyondModel() {
   using enum Check;
   CheckSet checks;
   for (const Check check :
-       {kCommittedIsKept, kContradictedStateIsKept, kDivergenceRaisesAlarm, kAssertion,
-        kRecoveredTwice, kRoundTrip, kSpoiledFrame, kDigestOfContent, kStoreRecovered, kLogIsThere,
-        kOldDiskHasCause, kBackendResult, kBackendRecovery, kAnsweredOnce, kWellFormedAnswer,
-        kWakeups, kRunEnds})
+       {kCommittedIsKept, kContradictedStateIsKept, kDivergenceRaisesAlarm,
+        kContradictionIsReported, kAssertion, kRecoveredTwice, kRoundTrip, kSpoiledFrame,
+        kDigestOfContent, kStoreRecovered, kLogIsThere, kOldDiskHasCause, kBackendResult,
+        kBackendRecovery, kAnsweredOnce, kWellFormedAnswer, kWakeups, kRunEnds})
     checks.set(static_cast<std::size_t>(check));
   return checks;
 }

@@ -167,6 +167,8 @@ enum class Check : std::uint8_t {
   kRecoveringCandidateNeedsAll,
   kRecoveryNeedsNewEntry,
   kRecoveryEnds,
+  kRecoveringNodeServesNothing,
+  kNoContradiction,
   kSnapshotRules,
   kLeadershipRules,
   kProposalRules,
@@ -198,6 +200,7 @@ enum class Check : std::uint8_t {
   kCommittedIsKept,
   kContradictedStateIsKept,
   kDivergenceRaisesAlarm,
+  kContradictionIsReported,
   kAssertion,
   kCount_,
 };

@@ -144,15 +144,16 @@ void Invariants::OnDiskCopied(NodeId id) {
   parts_->old_disks.OnCopied(id);
 }
 
-void Invariants::OnDiskRestored(NodeId id) {
+void Invariants::OnDiskRestored(NodeId id, RestoreKind kind) {
   parts_->At(id).Restore();
   parts_->promises.OnRestored(parts_->At(id));
-  parts_->old_disks.OnRestored(id);
+  parts_->old_disks.OnRestored(id, kind);
   parts_->standings.OnWiped(id);
   parts_->expiry.OnRestored(id);
 }
 
 void Invariants::OnOriginsRestored(NodeId id) {
+  parts_->eras.OnActedUnaware(id);
   parts_->standings.OnWiped(id);
   parts_->expiry.OnRestored(id);
 }

@@ -70,7 +70,7 @@ class Invariants {
   // What is durable was copied.
   void OnDiskCopied(NodeId node);
   // The stopped node's whole disk is that copy again. Its origin logs are told to `eras()`.
-  void OnDiskRestored(NodeId node);
+  void OnDiskRestored(NodeId node, RestoreKind kind = RestoreKind::kRollback);
   // Only its eventual namespaces are old (sim/machine/old_origins.h).
   void OnOriginsRestored(NodeId id);
 

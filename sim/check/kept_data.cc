@@ -1,14 +1,31 @@
 #include "sim/check/kept_data.h"
 
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 
 namespace quorate::sim {
 
 void KeptDataCheck::OnStep(const Replica& replica, const Input& input) {
-  if (replica.stopped()) return;
   const auto* const frame = std::get_if<FrameReceived>(&input);
+  const bool was_stopped = std::exchange(has_stopped_, replica.stopped());
+  if (was_stopped) return;
   if (frame != nullptr && frame->session == replica.peers().SessionOf(frame->from))
     OnFrame(replica, *frame);
+  for (const auto& [group, known] : groups_) {
+    const Raft* const raft = replica.group(group);
+    if (raft == nullptr || known.contradicted_by == NodeId() || frame == nullptr ||
+        frame->from != known.contradicted_by || raft->term() != known.contradicted_in)
+      continue;
+    const bool is_reported = raft->recovery().is_contradicted() && raft->leader() == NodeId() &&
+                             replica.stop_reason() != StopReason::kDataLoss;
+    verdicts_.Expect(Check::kContradictionIsReported, is_reported, [&] {
+      return absl::StrCat("n", raft->self().value(), " g", group.value(),
+                          ": stops, follows or records nothing after n",
+                          known.contradicted_by.value(), " has contradicted its committed entries");
+    });
+  }
+  if (replica.stopped()) return;
   for (const GroupId group : replica.touched()) {
     if (const Raft* const raft = replica.group(group)) {
       OnGroup(*raft);
@@ -38,8 +55,10 @@ void KeptDataCheck::OnLeaderEntry(const Raft* raft, NodeId leader, Term term, En
   if (raft == nullptr || term != raft->term()) return;
   const auto known = groups_.find(raft->group());
   if (known != groups_.end() && entry.index <= known->second.committed.index &&
-      raft->log().TermAt(entry.index).value_or(entry.term) != entry.term)
+      raft->log().TermAt(entry.index).value_or(entry.term) != entry.term && !raft->leads()) {
     known->second.contradicted_by = leader;
+    known->second.contradicted_in = term;
+  }
 }
 
 void KeptDataCheck::OnGroup(const Raft& raft) {

@@ -1,7 +1,7 @@
 // sim/check/kept_data.h — a node keeps what it knows to be committed, whatever its peers have lost.
 //
 // Model: it follows one boot of one node, and needs no knowledge of the others. It therefore holds beyond the fault model too.
-// Reported ids: KEEP-1, KEEP-2.
+// Reported ids: KEEP-1, KEEP-2, KEEP-4.
 #pragma once
 #include <map>
 
@@ -22,6 +22,7 @@ class KeptDataCheck {
     EntryId committed;
     Generation generation;
     NodeId contradicted_by;  // 0: by no leader
+    Term contradicted_in = {};
   };
 
   void OnFrame(const Replica& replica, const FrameReceived& frame);
@@ -31,6 +32,7 @@ class KeptDataCheck {
 
   Verdicts& verdicts_;
   std::map<GroupId, Known> groups_;
+  bool has_stopped_ = false;
 };
 
 }  // namespace quorate::sim

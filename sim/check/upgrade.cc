@@ -35,6 +35,15 @@ bool SpeaksOfRecovery(const Message& message) {
          has_flag(std::get_if<SnapshotReply>(&message));
 }
 
+bool SaysItWaits(const Message& message) {
+  if (const auto* const reply = std::get_if<HeartbeatReply>(&message))
+    return std::ranges::any_of(reply->items, &HeartbeatReplyItem::is_waiting);
+  const auto has_flag = [](const auto* reply) { return reply != nullptr && reply->is_waiting; };
+  return has_flag(std::get_if<VoteReply>(&message)) ||
+         has_flag(std::get_if<AppendReply>(&message)) ||
+         has_flag(std::get_if<SnapshotReply>(&message));
+}
+
 bool ListsSeenWrites(const OriginEntry& entry) {
   EventualWrites writes;
   return DecodeWrites(entry.payload.bytes(), writes) &&
@@ -79,6 +88,8 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
       ExpectRaised(replica, kClusterVersion6, "ConflictsRequest");
     if (send != nullptr && SpeaksOfRecovery(send->message.message))
       ExpectRaised(replica, kClusterVersion7, "recovery flag");
+    if (send != nullptr && SaysItWaits(send->message.message))
+      ExpectRaised(replica, kClusterVersion8, "waiting flag");
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);
     if (forward == nullptr) continue;
     for (const ForwardedRequest& request : forward->requests)

@@ -90,7 +90,8 @@ Loss DrawLoss(FaultOccurrence& at, NodeId node) {
     return kLosses[at.source.wipe.Below(4)];
   const std::int64_t parts = at.config.process.old_image_parts.At(NodeKey(node));
   const bool restores = parts > 0 && at.source.old_image.Chance(parts);
-  return restores && at.At(node).disk_faults().has_image() ? Loss::kImage : Loss::kNothing;
+  if (!restores || !at.At(node).disk_faults().has_image()) return Loss::kNothing;
+  return at.source.old_image.Below(3) == 0 ? Loss::kFiles : Loss::kImage;
 }
 
 void DrawCrashOf(FaultOccurrence& at, NodeId node, Loss loss) {

@@ -11,6 +11,8 @@
 namespace quorate::sim {
 namespace {
 
+constexpr Duration kUnlimitedWait = Seconds(1'000'000);
+
 bool RestoresOldMap(const ScheduleEntry& entry) {
   const auto* crash = std::get_if<CrashAction>(&entry.action);
   return crash != nullptr && crash->lose == Loss::kOldMap;
@@ -77,7 +79,8 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
 }
 
 bool DiskFaults::Lose(Loss loss) {
-  if (RestoresImage(loss)) return RestoreWholeDisk();
+  if (RestoresImage(loss))
+    return RestoreWholeDisk(loss == Loss::kFiles ? RestoreKind::kFiles : RestoreKind::kRollback);
   if (loss == Loss::kOrigins) {
     RestoreOnlyOrigins();
   } else if (loss == Loss::kRow || loss == Loss::kStrongRow) {
@@ -124,6 +127,7 @@ void DiskFaults::TakeImage(const Replica* replica) {
                          !disk_.has_lied() && !shared_.invariants.has_any_diverged() &&
                          std::ranges::none_of(shared_.members.groups(), is_spoiled),
             .needs_repair = needs_repair,
+            .marks = marks_,
             .bad_log_keys = std::move(bad_log_keys),
             .bad_map_keys = std::move(bad_map_keys)};
   shared_.Watch([&](Invariants& watch) { watch.OnDiskCopied(id_); });
@@ -139,13 +143,17 @@ risk::Rollback DiskFaults::RiskOfRollback() const {
           image_->is_intact && image_->stores.log.contains(StoreKey(LogTag::kPastBoots))};
 }
 
-bool DiskFaults::RestoreWholeDisk() {
+bool DiskFaults::RestoreWholeDisk(RestoreKind kind) {
   if (!MayRestore()) return false;
-  const risk::Rollback rollback = RiskOfRollback();
+  if (image_->marks.is_copy) kind = RestoreKind::kFiles;
+  risk::Rollback rollback = RiskOfRollback();
+  rollback.needs_witnesses = kind == RestoreKind::kRollback && !image_->marks.waits;
   const bool loses_writes = disk_.log.rows() != image_->stores.log;
   if (loses_writes && !shared_.fault_model.Admit(rollback)) return false;
   shared_.injected.Add("process.old_image");
-  TraceNode(shared_, id_, "is restored from an old disk image");
+  TraceNode(shared_, id_,
+            kind == RestoreKind::kFiles ? "is restored from a copy of its files"
+                                        : "is restored from an old disk image");
   shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kImage));
   if (!loses_writes) return true;
   if (image_->is_intact && image_->needs_repair) {
@@ -157,7 +165,7 @@ bool DiskFaults::RestoreWholeDisk() {
     Mark(shared_, "old_disk.restored");
     shared_.Watch([&](Invariants& watch) {
       ForgetOrigins(shared_, identity_, image_->stores, {disk_.log.rows(), disk_.map.rows()});
-      watch.OnDiskRestored(id_);
+      watch.OnDiskRestored(id_, kind);
     });
   }
   disk_.ReplaceLog(image_->stores.log);
@@ -166,6 +174,9 @@ bool DiskFaults::RestoreWholeDisk() {
   damage_.StrikeRows(disk_.map, image_->bad_map_keys, 0);
   disk_.NoteCorruptStates();
   lives_.Reset(image_->lives);
+  marks_ = image_->marks;
+  marks_.is_copy = kind == RestoreKind::kFiles;
+  if (marks_.is_copy) Mark(shared_, "old_disk.files_copied");
   last_forgotten_boot_ = last_boot_;
   has_lost_synced_writes_ |= !image_->is_intact;
   shared_.budget.Set(endpoint_, Hurt::kRecovering);
@@ -174,8 +185,7 @@ bool DiskFaults::RestoreWholeDisk() {
 
 void DiskFaults::RestoreOnlyOrigins() {
   if (!MayRestore() || image_->needs_repair) return;
-  risk::Rollback rollback = RiskOfRollback();
-  rollback.is_only_origins = true;
+  const risk::Rollback rollback = RiskOfRollback();
   // Below cluster version 7, the node would fork its log and stop.
   if (!rollback.is_copy_usable || !shared_.fault_model.Admit(rollback)) return;
   StoreImages disk{disk_.log.rows(), disk_.map.rows()};
@@ -196,6 +206,32 @@ void DiskFaults::StoreLives(Lives lives) {
   shared_.Watch([&](Invariants& watch) { watch.OnLivesStored(id_); });
 }
 
+void DiskFaults::PrepareBoot(Recovered& recovered, Options& options) {
+  contradictions_ = 0;
+  recovered.is_copy = marks_.is_copy;
+  for (RecoveredGroup& group : recovered.groups)
+    group.is_contradicted = marks_.contradicted.contains(group.group);
+  if (Is(Hurt::kRecovering) && !marks_.is_copy && !shared_.config.has_weaker_promise() &&
+      !recovered.groups.back().hard.is_recovering &&
+      Contains(shared_.invariants.UnnoticedRollbacks(), id_))
+    options.start_wait = kUnlimitedWait;
+}
+
+void DiskFaults::UpdateMarks(const Replica& replica) {
+  const std::uint64_t contradictions = replica.drops(DropReason::kContradicted);
+  if (std::exchange(contradictions_, contradictions) != contradictions) {
+    shared_.verdicts.Expect(Check::kNoContradiction, false, [&] {
+      return NodeName(id_) + " finds that its leader contradicts what it knows to be committed";
+    });
+    for (const auto& [group, raft] : replica.groups()) {
+      if (raft.recovery().is_contradicted()) marks_.contradicted.insert(group);
+    }
+  }
+  if (replica.durable_write() != replica.last_write()) return;
+  marks_.waits = marks_.waits || replica.cluster_version() >= kClusterVersion8;
+  marks_.is_copy = marks_.is_copy && !replica.has_recovered();
+}
+
 BootNumber DiskFaults::BootToFollow(BootNumber last_on_disk) {
   const BootNumber last = std::max(last_on_disk, last_forgotten_boot_);
   last_boot_ = Next(last);
@@ -210,11 +246,12 @@ void DiskFaults::OnOldDiskReported(NodeId peer) {
   });
 }
 
-// A node that has a link has either noticed its old disk or missed it.
 bool DiskFaults::HasRecovered(const Replica& replica) const {
   const auto is_linked = [&](const PeerLink& link) { return link.session != LinkSession(); };
   const auto is_recovering = [this](const auto& one) {
-    return one.second.is_recovering() && shared_.members.MayBeMember(one.first, id_);
+    const Recovery& recovery = one.second.recovery();
+    return (recovery.may_have_forgotten() || recovery.is_waiting()) &&
+           shared_.members.MayBeMember(one.first, id_);
   };
   return std::ranges::any_of(replica.peers().links(), is_linked) &&
          std::ranges::none_of(replica.groups(), is_recovering) &&
@@ -362,6 +399,7 @@ bool DiskFaults::OnStopped(StopReason reason) {
 
 // A node that lost its state store counts as damaged until every namespace is replayed or has received a snapshot.
 void DiskFaults::OnTurn(const Replica& replica) {
+  UpdateMarks(replica);
   if (Is(Hurt::kRecovering) && HasRecovered(replica)) {
     shared_.budget.Clear(endpoint_, Hurt::kRecovering);
     Mark(shared_, "old_disk.recovered");

@@ -3,10 +3,12 @@
 // Model: remembers what a disk has lost, so that a refused store or a stop can be told from a bug. Faults that change no
 //   byte are in sim_disk.h.
 // Violations: BOOT-1 an intact store is refused; BOOT-2 a node stops though nothing failed; BOOT-3 it starts without its log;
-//   REPAIR-2 it gives up a repair; REPAIR-5 it drops a state too early; OLD-2 it takes a disk for old that has lost nothing.
+//   REPAIR-2 it gives up a repair; REPAIR-5 it drops a state too early; OLD-2 it takes a disk for old that has lost nothing;
+//   OLD-8 it finds a contradiction inside the fault model.
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +21,13 @@
 
 namespace quorate::sim {
 
+// What a node keeps in files beside its stores, and what its next boot will do.
+struct DiskMarks {
+  bool is_copy = false;            // DATA/log/birth does not match
+  std::set<GroupId> contradicted;  // DATA/CONTRADICTED
+  bool waits = false;              // its catalogue has cluster version 8
+};
+
 // A copy of a node's whole disk.
 struct DiskImage {
   StoreImages stores;
@@ -27,6 +36,7 @@ struct DiskImage {
   // No fault had changed `stores`, or kept a sync from reaching them.
   bool is_intact = false;
   bool needs_repair = false;
+  DiskMarks marks;
   // The rows that repairable damage had made unreadable. `stores` has their former bytes.
   std::vector<std::string> bad_log_keys;
   std::vector<std::string> bad_map_keys;
@@ -54,6 +64,8 @@ class DiskFaults {
   // At a boot.
   const Lives& ReadLives();
   void StoreLives(Lives lives);
+  // Sets what a real node reads from its other files. A rolled-back node gets an unlimited wait (sim/shared/fault_model.h).
+  void PrepareBoot(Recovered& recovered, Options& options);
   // The number before that of the boot which begins, given the disk's last one. Real boots are numbered by the date, so a restored
   // node skips the numbers that it has forgotten.
   BootNumber BootToFollow(BootNumber last_on_disk);
@@ -90,7 +102,8 @@ class DiskFaults {
   DiskRows Rows() const;
   bool MayRestore() const;
   risk::Rollback RiskOfRollback() const;
-  bool RestoreWholeDisk();
+  bool RestoreWholeDisk(RestoreKind kind);
+  void UpdateMarks(const Replica& replica);
   void RestoreOnlyOrigins();
   bool HasRecovered(const Replica& replica) const;
   void Diverge(Loss loss);
@@ -109,6 +122,8 @@ class DiskFaults {
   KvImage map_at_boot_;         // only if the schedule restores old maps
   std::optional<DiskImage> image_;
   LivesFile lives_;
+  DiskMarks marks_;
+  std::uint64_t contradictions_ = 0;  // dropped messages, in this boot
   BootNumber last_boot_;
   BootNumber last_forgotten_boot_;       // 0: it was never restored
   bool has_lost_synced_writes_ = false;  // in a way that its stores may show

@@ -160,7 +160,9 @@ void Landmarks::WatchTransfer(NodeId node, const Raft& raft, Seen& seen) {
   if (leader == nullptr || seen.role == Role::kLeader) return;
   for (std::size_t other = 0; other < seen_.size(); ++other) {
     Order& order = At(NodeId(static_cast<std::uint32_t>(other + 1)), raft.group()).order;
-    if (!order.given || order.target != node || raft.term() != Next(order.term)) continue;
+    if (!order.given || order.target != node ||
+        raft.term().value() / kTermStride != order.term.value() / kTermStride + 1)
+      continue;
     Mark(shared_, "transfer.done");
     if (order.without_space) Mark(shared_, "transfer.done_for_space");
     order = Order{};

@@ -99,7 +99,8 @@ void Machine::Boot() {
   links.past_boots = recovered.past_boots;
   links.met = disk_faults().ReadLives();
   recovered.last_boot = disk_faults().BootToFollow(recovered.last_boot);
-  const Options options = OptionsOfBoot(cluster, recovered, shared_.now());
+  Options options = OptionsOfBoot(cluster, recovered, shared_.now());
+  disk_faults().PrepareBoot(recovered, options);
   if (cluster.vary_settings != 0) shared_.injected.Add("process.other_settings");
   if (options.max_cluster_version == kClusterVersion1) shared_.injected.Add("process.old_release");
   process_ = std::make_unique<NodeProcess>(hardware_, std::move(stores->node),
@@ -325,6 +326,14 @@ void Machine::ScheduleService() {
 Adapter& Machine::adapter() { return process_->adapter(); }
 const Host* Machine::host() const { return running() ? &process_->host() : nullptr; }
 bool Machine::Leads(GroupId group) const { return running() && IsLeader(*replica(), group); }
+
+// The engine's word can only shorten this.
+bool Machine::MayWait() const {
+  const std::optional<MonoTime> linked_at = running() ? process_->first_linked_at() : std::nullopt;
+  const auto waits = [](const auto& one) { return one.second.recovery().is_waiting(); };
+  return linked_at && now().mono - *linked_at < replica()->options().start_wait &&
+         std::ranges::any_of(replica()->groups(), waits);
+}
 
 bool Machine::LeadsAny() const {
   const auto leads = [](const auto& one) { return one.second.role() == Role::kLeader; };

@@ -95,6 +95,8 @@ class Machine {
   const Host* host() const;
   const Replica* replica() const { return running() ? &host()->replica() : nullptr; }
   bool Leads(GroupId group) const;
+  // Whether the wait after its start may still keep it from completing a majority.
+  bool MayWait() const;
   bool LeadsAny() const;
   // Since when it has waited for its current log sync, and for its state store to take writes again.
   std::optional<std::int64_t> syncing_since() const;

@@ -286,7 +286,10 @@ void NodeProcess::Send(Outgoing outgoing) {
 
 void NodeProcess::DrainLinks() {
   const Match handle{
-      [this](const LinkUp& up) { Step(up); },
+      [this](const LinkUp& up) {
+        if (!first_linked_at_) first_linked_at_ = now().mono;
+        Step(up);
+      },
       [this](const LinkDown& down) { Step(down); },
       [this](const OldDisk& old) {
         hardware_.disk_faults.OnOldDiskReported(old.peer);
@@ -315,7 +318,7 @@ void NodeProcess::FinishTurn() {
   if (std::optional<Lives> lives = links_.TakeLives(now().mono))
     hardware_.disk_faults.StoreLives(*std::move(lives));
   // A real node stops here. Beyond the fault model, the run continues to show the harm.
-  if (links_.is_disk_outdated())
+  if (links_.is_disk_outdated() || links_.is_displaced() || links_.later_boot() != BootNumber())
     shared_.edges.OnStopped(id_, /*failed=*/false, StopReason::kDataLoss);
   if (!is_linked_ && replica.MayLink()) {
     is_linked_ = true;

@@ -46,6 +46,7 @@ class NodeProcess final : private WirePort {
   Breaker& breaker() { return breaker_; }
   RequestObserver& requests() { return requests_; }
   bool is_linked() const { return is_linked_; }
+  std::optional<MonoTime> first_linked_at() const { return first_linked_at_; }
   std::optional<std::int64_t> backlogged_since() const { return backlogged_since_; }
 
  private:
@@ -91,6 +92,7 @@ class NodeProcess final : private WirePort {
 
   LinkOutputs link_outputs_;
   bool is_linked_ = false;  // the boot record is durable, so links are enabled
+  std::optional<MonoTime> first_linked_at_;
   DiskSpace space_;
   std::optional<std::int64_t> backlogged_since_;
   bool is_turn_open_ = false;

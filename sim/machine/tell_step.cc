@@ -67,7 +67,9 @@ std::string TellGroup(const Replica& replica, const Raft& raft) {
   if (log.first() > Index(1)) text += Cat(" first ", log.first().value());
   if (raft.configuration_index() != Index())
     text += Cat(" members ", WithCommas(Render(raft.configuration())));
-  if (raft.is_recovering()) text += " recovering";
+  if (raft.recovery().may_have_forgotten()) text += " recovering";
+  if (raft.recovery().is_waiting()) text += " waiting";
+  if (raft.recovery().is_contradicted()) text += " contradicted";
   if (raft.needs_state()) text += " needs snapshot";
   if (raft.asleep()) text += " idle yes";
   const ModeState& mode = raft.mode();

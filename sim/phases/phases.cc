@@ -249,8 +249,11 @@ std::optional<std::string> Phases::MissingRecovery() const {
     for (const GroupId group : Groups()) {
       const Raft* const raft = At(node).replica()->group(group);
       if (!shared_.members.IsSureMember(group, node) || CannotKnow(group, node)) continue;
+      // Only a watermark or a new entry ends the unlimited wait of a rolled-back node in an eventual namespace.
+      if (raft != nullptr && raft->recovery().is_waiting() && raft->mode().mode == Mode::kEventual)
+        continue;
       if (shared_.invariants.IsRecovering(node, group) ||
-          (raft != nullptr && raft->is_recovering()))
+          (raft != nullptr && raft->recovery().may_have_forgotten()))
         return absl::StrCat(NodeName(node), " is still recovering in group ", group.value());
     }
   }
@@ -283,7 +286,9 @@ std::optional<std::string> Phases::MissingReadiness() {
 void Phases::LookForSplitVotes() {
   for (const auto& [group, term] : CoreTerms()) {
     Term& led = led_terms_.try_emplace(group, term).first->second;
-    if (term > Next(led)) shared_.split_vote_at[group] = shared_.now();
+    const Invariants& seen = shared_.invariants;
+    if (seen.WithoutSkips(group, term) > Next(seen.WithoutSkips(group, led)))
+      shared_.split_vote_at[group] = shared_.now();
     const Machine* const leader = LeaderOf(group);
     if (leader != nullptr) led = leader->replica()->group(group)->term();
   }

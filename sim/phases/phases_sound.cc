@@ -17,7 +17,7 @@ bool Phases::WasSound(NodeId node) {
   boots = machine.boots();
   return same_life && machine.serving() && !machine.paused() && !machine.disk().full &&
          machine.space() == Space::kEnough && !machine.NeedsRepair() && !IsRecovering(node) &&
-         machine.disk().troubled_until() < shared_.now() - LookEvery();
+         !machine.MayWait() && machine.disk().troubled_until() < shared_.now() - LookEvery();
 }
 
 bool Phases::WasSound(NodeId a, NodeId b) {

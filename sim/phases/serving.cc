@@ -161,10 +161,12 @@ void ServingMonitor::LookAtDamage(const Machine& machine, const Raft& raft) {
   const bool has_diverged = raft.state_fault() == StateFault::kDiverged ||
                             (era != nullptr && era->state().has_diverged());
   if (is_lost) ExpectAlarm(machine, "state_lost");
-  if (raft.is_recovering() && raft.configuration().IsMember(machine.id()))
+  const bool may_have_forgotten = raft.recovery().may_have_forgotten();
+  if (may_have_forgotten && raft.configuration().IsMember(machine.id()))
     ExpectAlarm(machine, "old_disk");
   if (has_diverged) ExpectAlarm(machine, "replica_diverged");
-  if (!raft.replays() && !has_diverged && !replica.removal().is_removed()) return;
+  if (!raft.replays() && !has_diverged && !may_have_forgotten && !replica.removal().is_removed())
+    return;
   const Route route = RouteOf(replica, machine.host()->health(), group, machine.now().mono);
   const bool attracts_clients =
       ReportsReady(machine, group) || route.serves || route.target == machine.id() ||

@@ -10,7 +10,8 @@ namespace quorate::sim {
 namespace {
 
 constexpr auto kAlarmsAboutData = std::to_array<std::string_view>(
-    {"old_disk", "origin_forked", "replica_diverged", "replica_stalled", "writes_may_be_missing"});
+    {"contradicted", "old_disk", "origin_forked", "replica_diverged", "replica_stalled",
+     "writes_may_be_missing"});
 
 bool DoubtsItsData(const Machine& machine) {
   return std::ranges::any_of(
@@ -22,7 +23,7 @@ bool DoubtsItsData(const Machine& machine) {
 // nullptr: the node answers no request from a state of that namespace.
 const StateMachine* ServedState(const Machine& machine, GroupId group) {
   const Raft* const raft = machine.serving() ? machine.replica()->group(group) : nullptr;
-  if (raft == nullptr || raft->state_fault() != StateFault::kNone || raft->replays() ||
+  if (raft == nullptr || raft->refuses_clients() || raft->replays() ||
       !raft->configuration().IsMember(machine.id()))
     return nullptr;
   const StateMachine* const state = machine.host()->machine(group);

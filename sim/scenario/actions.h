@@ -76,12 +76,16 @@ enum class Loss : std::uint8_t {
   kStrongRow,  // a strong namespace gets a stray row
   kOrigins,    // what eventual namespaces received after the last image (sim/machine/old_origins.h)
   kMemory,  // as kImage, and until the restart the machine resumes with its memory (sim/machine/resumed_node.h)
+  kFiles,  // as kImage, but from a copy of the files, which the node notices by itself
 };
 constexpr auto JsonWords(Loss) {
-  return std::array{"",    "log",     "map",        "all",     "to_image",
-                    "row", "old_map", "strong_row", "origins", "to_memory_image"};
+  return std::array{"",       "log",     "map",        "all",     "to_image",
+                    "row",    "old_map", "strong_row", "origins", "to_memory_image",
+                    "to_copy"};
 }
-constexpr bool RestoresImage(Loss loss) { return loss == Loss::kImage || loss == Loss::kMemory; }
+constexpr bool RestoresImage(Loss loss) {
+  return loss == Loss::kImage || loss == Loss::kMemory || loss == Loss::kFiles;
+}
 
 enum class StorePart : std::uint8_t { kLog, kMap };
 constexpr auto JsonWords(StorePart) { return std::array{"log", "map"}; }

@@ -20,6 +20,8 @@ void RestartBriefly(AimedRunDraft& run, NodeId node, Loss loss = Loss::kNothing)
   run.now_ns += down_ns;
 }
 
+Loss AnyRestore(AimedRunDraft& run) { return run.dice.OneIn(3) ? Loss::kFiles : Loss::kImage; }
+
 void ChangeCatalogue(AimedRunDraft& run) {
   if (run.nodes > run.voters) return run.Command("replace_member", run.AnyVoter());
   if (run.scenario.namespaces.size() == 1) return;
@@ -60,13 +62,30 @@ void RestoreBesideLaggingPeers(AimedRunDraft& run) {
     run.Do(DropMessagesAction{voters[i], MessageType::kAppendRequest, Direction::kInto}, lag_ns);
   run.now_ns += lag_ns;
   for (std::size_t i = 1; i < majority; ++i) run.Do(CrashAction{voters[i]}, run.Timeouts(2, 5));
-  RestartBriefly(run, run.subject, Loss::kImage);
+  RestartBriefly(run, run.subject, AnyRestore(run));
+}
+
+// The same, but the lagging voters have not heard the subject since the copy, so none of them can reveal it.
+void RestoreBesideAbsentPeers(AimedRunDraft& run) {
+  const std::vector<NodeId> voters = VotersFromSubject(run, run.voters);
+  const std::size_t majority = run.voters / 2 + 1;
+  const std::int64_t absence_ns = run.Timeouts(2, 4);
+  const bool do_they_run = run.dice.OneIn(2);
+  for (std::size_t i = majority; i < voters.size(); ++i) {
+    if (do_they_run) run.Do(IsolateAction{voters[i]}, absence_ns);
+    if (!do_they_run) run.Do(CrashAction{voters[i]}, absence_ns);
+  }
+  run.now_ns += run.timeout_ns / run.dice.LogBetween(2, 20);
+  run.Do(ImageAction{run.subject});
+  run.now_ns += absence_ns - run.timeout_ns / 2;
+  for (std::size_t i = 1; i < majority; ++i) run.Do(CrashAction{voters[i]}, run.Timeouts(3, 6));
+  RestartBriefly(run, run.subject, AnyRestore(run));
 }
 
 // Each boot adds writes, and so do the clients of eventual namespaces. The voter after the subject is the first to hear it again.
 void RestoreInIsolation(AimedRunDraft& run) {
   const AimedRunDraft at_restore = run;
-  RestartBriefly(run, run.subject, Loss::kImage);
+  RestartBriefly(run, run.subject, AnyRestore(run));
   for (std::int64_t boots = run.dice.LogBetween(1, 8); boots > 0; --boots) {
     run.now_ns += run.timeout_ns / run.dice.LogBetween(3, 20);
     RestartBriefly(run, run.subject);
@@ -85,7 +104,7 @@ void RunTwoClones(AimedRunDraft& run) {
     peer = run.VoterAfter(peer);
     const std::int64_t span_ns = run.Timeouts(1, 3);
     if (peer != run.subject) run.Do(PartitionAction{{std::vector{run.subject, peer}}}, span_ns);
-    RestartBriefly(run, run.subject, Loss::kImage);
+    RestartBriefly(run, run.subject, AnyRestore(run));
     if (clone == 0) run.now_ns += span_ns + run.Timeouts(0, 2);
   }
 }
@@ -105,17 +124,16 @@ void RestoreAfterVote(AimedRunDraft& run) {
     run.Do(DropMessagesAction{candidate, MessageType::kVoteReply, Direction::kInto},
            run.Timeouts(1, 2));
   run.now_ns += run.timeout_ns / run.dice.LogBetween(2, 30);
-  RestartBriefly(run, run.subject, Loss::kImage);
+  RestartBriefly(run, run.subject, AnyRestore(run));
 }
 
 // The subject has to take part in an election while it recovers.
 void RestoreWithoutLeader(AimedRunDraft& run) {
   run.Do(CrashAction{LeaderOf{run.name()}}, run.Timeouts(0, 4) + 1);
-  RestartBriefly(run, run.subject, Loss::kImage);
+  RestartBriefly(run, run.subject, AnyRestore(run));
 }
 
-// Copies of slightly different moments, which are put back together. Inside the fault model, each node has to notice its rollback
-// before the next one.
+// Copies of slightly different moments, which are put back together.
 void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
   const std::vector<NodeId> nodes = VotersFromSubject(run, count);
   for (const NodeId node : nodes) {
@@ -126,7 +144,7 @@ void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
   for (const NodeId node : nodes) {
     const std::int64_t down_ns = run.timeout_ns / run.dice.LogBetween(1, 20);
     run.Do(CrashAction{.node = node, .lose = Loss::kImage}, down_ns);
-    if (!run.scenario.aim.is_over_budget)
+    if (!run.scenario.aim.is_over_budget && run.dice.OneIn(2))
       run.now_ns += down_ns + run.timeout_ns / run.dice.LogBetween(2, 20);
   }
 }
@@ -147,6 +165,10 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
     RestoreSeveral(run, is_majority ? most : 2);
     return run.Timeouts(4);
   }
+  if (run.dice.OneIn(5)) {
+    RestoreBesideAbsentPeers(run);
+    return run.Timeouts(5);
+  }
   run.Do(ImageAction{run.subject});
   const std::uint64_t pattern = run.dice.Below(7);
   if (pattern == 0) {
@@ -162,7 +184,7 @@ std::int64_t StartOldDisk(AimedRunDraft& run) {
   if (pattern == 4) RestoreWithoutLeader(run);
   if (pattern == 5) {
     AddHandicaps(run);
-    run.dice.OneIn(2) ? ResumeFromMemory(run) : RestartBriefly(run, run.subject, Loss::kImage);
+    run.dice.OneIn(2) ? ResumeFromMemory(run) : RestartBriefly(run, run.subject, AnyRestore(run));
   }
   if (pattern == 6) RunTwoClones(run);
   // The steps begin with the restore.

@@ -111,7 +111,7 @@ std::int64_t StartMemberChange(AimedRunDraft& run) {
   }
   // The recovery from an old disk needs a majority of the other voters.
   const bool is_lost = run.voters > 2 && run.dice.OneIn(5) && !SchedulesLoss(run, Loss::kImage) &&
-                       !SchedulesLoss(run, Loss::kMemory);
+                       !SchedulesLoss(run, Loss::kMemory) && !SchedulesLoss(run, Loss::kFiles);
   if (is_lost) {
     run.Do(CrashAction{run.subject});
     run.now_ns += run.Timeouts(0, 2);

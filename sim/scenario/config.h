@@ -65,6 +65,8 @@ struct ServiceConfig {
   std::int64_t iteration_ns = 1;
 };
 
+inline constexpr Duration kDrawnStartWait{-1};  // in `Options::start_wait`, until a run is drawn
+
 struct ClusterConfig {
   std::int64_t nodes = 0;             // 1 … 9
   std::int64_t spares = 0;            // of these, the last ones; all others vote in the beginning

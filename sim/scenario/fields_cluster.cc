@@ -68,6 +68,14 @@ void AddTimingOptions(std::vector<Field>& fields) {
   AddOption(fields, "request_timeout", &Options::request_timeout,
             "Default time after which a node reports a request's outcome as unknown. At least "
             "twice the maximum election timeout.");
+  Add(fields, "cluster.options.start_wait",
+      PerRun{[](RunConfig& c, std::int64_t v) { c.cluster.options.start_wait = Duration{v}; },
+             [](const RunConfig& c) { return c.cluster.options.start_wait.ns; }},
+      {Unit::kDuration, "\"drawn\"", 0, kHour},
+      "Longest time for which a started node completes no majority. If drawn, it is 0 in a quarter "
+      "of the runs, and otherwise up to six maximum election timeouts. A resolved scenario without "
+      "this key has 0.")
+      .words = {{"drawn", kDrawnStartWait.ns}};
   Field& pre_vote = Add(fields, "cluster.options.pre_vote", YesOrNo{[](RunConfig&, bool) {}},
                         {Unit::kWord, "true", 0, 0},
                         "Candidates run a pre-vote before they campaign. Always on.");

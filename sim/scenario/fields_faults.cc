@@ -243,7 +243,9 @@ void AddProcessFields(std::vector<Field>& fields) {
       "Share of crashes that wipe the node's disk, within budget.wiped. The node then refuses to "
       "start.");
   Add(fields, "process.old_image", PerNodeOrLink{Into(Process, &ProcessConfig::old_image_parts)},
-      Chance("0"), "Share of crashes that restore the node's whole disk from its last image.");
+      Chance("0"),
+      "Share of crashes that restore the node's whole disk from its last image: a third as "
+      "a copy of the files, and the others as a rollback.");
   Add(fields, "process.image_every", PerNodeOrLink{Into(Process, &ProcessConfig::image_mtbf_ns)},
       {Unit::kDuration, "\"1s\"", Milliseconds(1).ns, kHour},
       "Mean time between images of a node's disk, for process.old_image and process.fork.");

@@ -133,13 +133,13 @@ const std::vector<ProtocolStep>& ProtocolSteps() {
       {"fork_repair.branch_adopted", 1, "fork.branch_adopted"},
       {"fork_repair.state_replaced", 1, IsInInstallPhase<InstallPhase::kFlushing>},
 
-      {"old_disk.noticed", 1, Entering([](const Raft& it) { return it.is_recovering(); })},
+      {"old_disk.noticed", 1, Entering([](const Raft& it) { return it.recovery().is_recovering(); })},
       {"old_disk.reported", 2, Sending<AppendReply>([](auto& it) { return it.is_recovering; })},
       {"old_disk.entry_appended", 1, Entering([](const Raft& it) {
-         return it.leads() && !it.leadership()->recovering.empty(); })},
+         return it.leads() && !it.leadership()->untrusted.recovering.empty(); })},
       {"old_disk.end_ordered", 1, Sending<Heartbeat>([](auto& it) {
          return std::ranges::any_of(it.items, &HeartbeatItem::ends_recovery); })},
-      {"old_disk.recovered", 1, Entering([](const Raft& it) { return !it.is_recovering(); })},
+      {"old_disk.recovered", 1, Entering([](const Raft& it) { return !it.recovery().is_recovering(); })},
 
       {"fallback.entered", 1, "fallback.entered"},
       {"fallback.written", 4, "fallback.written"},

@@ -63,10 +63,11 @@ NodeCode CodeField(At at, Value value) {
   return (static_cast<NodeCode>(value) + 1) << (kBits * at);
 }
 
+// Each campaign advances by one stride.
 TermIs TermOf(Term term, Term greatest) {
-  const std::uint64_t behind = greatest.value() - term.value();
-  if (behind == 0) return TermIs::kGreatest;
-  return behind == 1 ? TermIs::kOneBehind : TermIs::kFurtherBehind;
+  const std::uint64_t behind = greatest.value() / kTermStride - term.value() / kTermStride;
+  if (term == greatest) return TermIs::kGreatest;
+  return behind <= 1 ? TermIs::kOneBehind : TermIs::kFurtherBehind;
 }
 
 AppliedIs AppliedOf(const NodeFacts& node) {

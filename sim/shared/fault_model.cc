@@ -67,6 +67,7 @@ FaultModel::Outlook FaultModel::Now() const {
 void FaultModel::Add(const Risk& risk, Record& record) {
   if (const auto* const rollback = std::get_if<risk::Rollback>(&risk)) {
     Insert(record.fragile, rollback->node);
+    if (rollback->needs_witnesses) Insert(record.need_witnesses, rollback->node);
     if (!std::ranges::contains(record.copies, rollback->applied))
       record.copies.push_back(rollback->applied);
   } else if (const auto* const change = std::get_if<ChangeMembers>(&risk)) {
@@ -82,7 +83,7 @@ bool FaultModel::Allows(const Risk& risk) const {
   Outlook outlook = Now();
   Add(risk, outlook.record);
   // A new voter has not heard the node that was rolled back.
-  const bool may_add_voter = invariants_.UnnoticedRollbacks().empty();
+  const bool may_add_voter = Unprotected().empty();
   const Match apply{
       [&](const risk::Damage& damage) {
         Disk& disk = outlook.disks.at(damage.node);
@@ -96,8 +97,11 @@ bool FaultModel::Allows(const Risk& risk) const {
         return true;
       },
       [&](const risk::Rollback& rollback) {
-        return rollback.is_copy_usable &&
-               (rollback.is_only_origins || IsNoticed(rollback, outlook));
+        // The copy of this node would not know what it has heard of the others.
+        NodeSet others = Unprotected();
+        Remove(others, rollback.node);
+        return rollback.is_copy_usable && others.empty() &&
+               (!rollback.needs_witnesses || IsNoticed(rollback, outlook));
       },
       [](const risk::LyingSync&) { return false; },
       [&](const risk::VoterChange& voters) {
@@ -118,7 +122,7 @@ bool FaultModel::Admit(const Risk& risk) {
   }
   Add(risk, record_);
   const auto* const rollback = std::get_if<risk::Rollback>(&risk);
-  if (rollback != nullptr && !rollback->is_only_origins && !config_.budget.over_budget) {
+  if (rollback != nullptr && rollback->needs_witnesses && !config_.budget.over_budget) {
     for (const auto& [id, node] : nodes_) node.sync_watermarks();
   }
   return true;
@@ -130,12 +134,16 @@ void FaultModel::OnAnswered(const ChangeMembers& change) {
   record_.pending.erase(pending);
 }
 
+NodeSet FaultModel::Unprotected() const {
+  NodeSet nodes;
+  for (const NodeId node : invariants_.UnnoticedRollbacks()) {
+    if (Contains(record_.need_witnesses, node)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
 bool FaultModel::IsNoticed(const risk::Rollback& rollback, const Outlook& outlook) const {
-  NodeSet unnoticed = invariants_.UnnoticedRollbacks();
-  Remove(unnoticed, rollback.node);
-  // The copy of this node would not know what it has heard of those.
-  if (!unnoticed.empty() || config_.cluster.options.max_past_boots < kMinPastBootsForRollback)
-    return false;
+  if (config_.cluster.options.max_past_boots < kMinPastBootsForRollback) return false;
   NodeSet voters;
   for (const GroupId group : members_.groups()) {
     for (const NodeSet& set : VoterSets(outlook, group)) voters = UnionOfNodes(voters, set);

@@ -7,7 +7,8 @@
 //     an origin entry   The node is fragile in that namespace, and a sound voter must hold the entry durably.
 //     a state           The node is fragile in that namespace. If nothing else is wrong, each key may have a minority of its own;
 //                       in a strong namespace, another voter must then have the same row.
-//   A rollback also needs every voter to have heard the node since the copy, so that any of them reveals it.
+//   The promise covers a rollback only if the node's wait after its start does not run out, so that wait has no limit. A copy from
+//   before cluster version 8 does not wait. Every voter must then have heard the node since the copy, so that any of them reveals it.
 // Invariants: it reads the disks only to withhold a fault, and never affects a check. Its decisions depend on the state of the run
 //   alone, so a replay repeats them. With `budget.over_budget` it allows everything.
 #pragma once
@@ -46,7 +47,7 @@ struct Rollback {
   std::map<GroupId, Index> applied;
   // The node had lost no data, and its peers counted its writes (cluster version 7).
   bool is_copy_usable = false;
-  bool is_only_origins = false;  // sim/machine/old_origins.h; that needs no peer to notice
+  bool needs_witnesses = false;  // the node neither notices it by itself, nor waits
 };
 struct LyingSync {};
 // Of one namespace.
@@ -102,6 +103,7 @@ class FaultModel {
     NodeSet fragile;                               // for good
     std::vector<std::map<GroupId, Index>> copies;  // Rollback::applied
     std::vector<ChangeMembers> pending;
+    NodeSet need_witnesses = {};  // for a rollback
   };
   // The cluster as it would be after an action.
   struct Outlook {
@@ -115,6 +117,8 @@ class FaultModel {
 
   static void Add(const Risk& risk, Record& record);
   Outlook Now() const;
+  // The nodes that are rolled back, and that only the watermarks of their peers protect.
+  NodeSet Unprotected() const;
   bool IsNoticed(const risk::Rollback& rollback, const Outlook& outlook) const;
   bool IsSurvivable(const Outlook& outlook, GroupId group) const;
   std::vector<NodeSet> VoterSets(const Outlook& outlook, GroupId group) const;

@@ -37,6 +37,7 @@ LinkOptions LinkOptionsOf(const Options& options) {
   LinkOptions link;
   link.hello_first = std::max(Duration{options.heartbeat.ns / 4}, Milliseconds(1));
   link.hello_max = std::max(link.hello_first, options.election_timeout_max);
+  link.silence = link.hello_first;  // a simulated crash does not always close the connections
   return link;
 }
 
@@ -51,7 +52,8 @@ LinkOptions LinkOptionsOf(const Options& options) {
 // if the second to time out does so within one round of the first; timeouts are drawn from a span S, so with n
 // voters this happens with a chance of 1 - (1 - round / S)^n (capped at 7/8). Each campaign is a new draw: after
 // `tries` campaigns it has not worked with a chance below 2^-30. (5) A leader that has lost its quorum, or a
-// follower that remembers a lost leader, notices within one more election timeout.
+// follower that remembers a lost leader, notices within one more election timeout. (6) A started node completes
+// no majority for `start_wait` after its first link.
 //
 // Operation. A request takes: to the node, to the leader, one round, back, state-machine work. It may meet one
 // change of leader, in which the node sends it again once it knows the new one. What a link outside the core
@@ -76,7 +78,7 @@ LivenessBounds BoundsOf(const RunConfig& config) {
   }
   const std::int64_t tries = nodes == 1 ? 1 : TriesFor(collide, 30);
   const std::int64_t hello = LinkOptionsOf(options).hello_max.ns + 2 * bounds.round_ns;
-  std::int64_t leader = hello + 2 * options.election_timeout_max.ns +
+  std::int64_t leader = hello + options.start_wait.ns + 2 * options.election_timeout_max.ns +
                         tries * (options.election_timeout_max.ns + 3 * bounds.round_ns);
 
   const std::int64_t loss = std::min(config.network.loss_parts.Highest(), kWhole / 4 * 3);
@@ -199,8 +201,8 @@ std::optional<std::int64_t> CalmSpan(const RunConfig& config) {
     tries = TriesFor(kWhole - good, 30);
     if (tries == kMostTries) return std::nullopt;
   }
-  const std::int64_t span =
-      LinkOptionsOf(options).hello_max.ns + 2 * election + tries * try_ns + 2 * writes.all;
+  const std::int64_t span = LinkOptionsOf(options).hello_max.ns + options.start_wait.ns +
+                            2 * election + tries * try_ns + 2 * writes.all;
   const std::int64_t drift =
       std::max(config.clocks.mono_drift_ppm.Highest(), -config.clocks.mono_drift_ppm.Lowest());
   return span / (1'000'000 - drift) * 1'000'000 + 1'000'000;

@@ -156,10 +156,10 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
 absl::Status ImageReader::OnIdentity(std::string_view content) {
   const std::optional<IdentityRow> row = DecodeIdentity(content);
   if (!row.has_value()) return Loss("identity", "malformed");
-  if (row->format < kStoreFormat || row->format > kVersion7LogFormat) {
+  if (row->format < kStoreFormat || row->format > kVersion8LogFormat) {
     return absl::FailedPreconditionError(absl::StrCat(
         "log store: format ", int{row->format}, " is not supported; this release reads formats ",
-        int{kStoreFormat}, " to ", int{kVersion7LogFormat}));
+        int{kStoreFormat}, " to ", int{kVersion8LogFormat}));
   }
   has_identity_ = true;
   image_.format = row->format;

@@ -195,7 +195,8 @@ void LogStore::RaiseFormat(ClusterVersion version) {
   if (version >= kClusterVersion4) format_ = std::max(format_, kVersion4LogFormat);
   if (version >= kClusterVersion5) format_ = std::max(format_, kVersion5LogFormat);
   if (version >= kClusterVersion6) format_ = std::max(format_, kVersion6LogFormat);
-  if (version >= kClusterVersion7) format_ = kVersion7LogFormat;
+  if (version >= kClusterVersion7) format_ = std::max(format_, kVersion7LogFormat);
+  if (version >= kClusterVersion8) format_ = kVersion8LogFormat;
 }
 
 void LogStore::StageTimeFloor(const SetTimeFloor& record) {
@@ -396,8 +397,9 @@ void LogStore::StageDeleteOrigin(const DeleteOrigin& record) {
 
 void LogStore::StageActInMode(const ActInMode& record) {
   GroupState& state = StateOf(record.group);
-  REQUIRE(record.index >= state.origins.acted && record.index <= state.last);
-  state.origins.acted = record.index;
+  REQUIRE(record.index <= state.last);
+  // A contradicted replica records its commit index, which it may not have applied yet.
+  state.origins.acted = std::max(state.origins.acted, record.index);
   MarkOriginsMoved(record.group);
 }
 

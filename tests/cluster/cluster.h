@@ -55,6 +55,8 @@ class Cluster {
     options.election_timeout_max = Milliseconds(300);
     options.resend = Milliseconds(100);
     options.request_timeout = Seconds(2);
+    options.start_wait = {};
+    options.term_stride = 1;
     return options;
   }
 
@@ -195,6 +197,8 @@ class Cluster {
       }
     }
     recovered.boot_nonce = ++boots_;
+    recovered.is_copy = node.is_copy;
+    if (node.is_copy) recovered.past_boots = {{recovered.last_boot, PersistSeq(1)}};
     if (resumes != BootId()) {
       recovered.last_boot = BootNumber(recovered.last_boot.value() - 1);
       recovered.boot_nonce = static_cast<std::uint32_t>(resumes.value());
@@ -221,6 +225,8 @@ class Cluster {
     node.log.Crash(0);
     node.map = node.flushed = disk.map;
   }
+  // What its birth file tells the node's next boots.
+  void SetCopied(NodeId id, bool is_copy) { nodes_.at(id).is_copy = is_copy; }
   void Restart(NodeId id, std::size_t kept_batches = 0) {
     Crash(id, kept_batches);
     Boot(id);
@@ -372,6 +378,7 @@ class Cluster {
   struct Node {
     FakeLog log;
     Duration wall_error;
+    bool is_copy = false;
     FakeMap map;
     FakeMap flushed;  // what a crash falls back to
     std::deque<std::pair<PortRequest, FakeMap>>

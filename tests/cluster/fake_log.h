@@ -207,63 +207,65 @@ class FakeLog final : public LogPort {
     Image image;
     for (const std::vector<LogRecord>& batch : batches_) {
       for (const LogRecord& record : batch) {
-        std::visit(Match{
-                       [&](const BootRecord& r) { image.boot = r.boot; },
-                       [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
-                       [&](const MarkRemoved&) { image.is_removed = true; },
-                       [](const SetPastBoots&) {},  // only links read them
-                       [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
-                       [&](const TruncateSuffix& r) {
-                         auto& entries = image.groups[r.group].entries;
-                         entries.erase(entries.lower_bound(r.from), entries.end());
-                       },
-                       [&](const AppendEntries& r) {
-                         Index at = r.first;
-                         for (const Entry& entry : r.entries) {
-                           image.groups[r.group].entries[at] = entry;
-                           at = Next(at);
-                         }
-                       },
-                       [&](const DropPrefix& r) {
-                         Group& group = image.groups[r.group];
-                         group.start = r.start;
-                         group.entries.erase(group.entries.begin(),
-                                             group.entries.upper_bound(r.start.entry.index));
-                       },
-                       [&](const ResetLog& r) {
-                         image.groups[r.group].start = r.start;
-                         image.groups[r.group].entries.clear();
-                       },
-                       [&](const AppendOrigin& r) {
-                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                         REQUIRE(r.first.value() == log.size() + 1);
-                         log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
-                       },
-                       [&](const DropOriginPrefix& r) {  // by default, what it has, this log keeps
-                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                         if (r.skips) log = {r.upto, {}, true};
-                         if (log.size() < r.upto.seq.value())
-                           log = {r.upto, {}};  // a sealed log continues
-                         if (drops_origin_prefixes_ && r.upto.seq > log.before.seq) {
-                           const auto kept =
-                               static_cast<std::ptrdiff_t>(log.size() - r.upto.seq.value());
-                           log = {r.upto, {log.entries.end() - kept, log.entries.end()}};
-                         }
-                         log.skipped = r.skips;
-                       },
-                       [&](const DeleteOrigin& r) {
-                         image.groups[r.group].origins.erase({r.era, r.origin});
-                       },
-                       [](const RepairEntries&) {},
-                       [](const RepairOrigin&) {},
-                       [&](const DropGroup& r) { image.groups.erase(r.group); },
-                       [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
-                       [&](const DropEra& r) {
-                         std::erase_if(image.groups[r.group].origins,
-                                       [&](const auto& one) { return one.first.first == r.era; });
-                       },
-                   },
-                   record);
+        std::visit(
+            Match{
+                [&](const BootRecord& r) { image.boot = r.boot; },
+                [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
+                [&](const MarkRemoved&) { image.is_removed = true; },
+                [](const SetPastBoots&) {},  // only links read them
+                [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
+                [&](const TruncateSuffix& r) {
+                  auto& entries = image.groups[r.group].entries;
+                  entries.erase(entries.lower_bound(r.from), entries.end());
+                },
+                [&](const AppendEntries& r) {
+                  Index at = r.first;
+                  for (const Entry& entry : r.entries) {
+                    image.groups[r.group].entries[at] = entry;
+                    at = Next(at);
+                  }
+                },
+                [&](const DropPrefix& r) {
+                  Group& group = image.groups[r.group];
+                  group.start = r.start;
+                  group.entries.erase(group.entries.begin(),
+                                      group.entries.upper_bound(r.start.entry.index));
+                },
+                [&](const ResetLog& r) {
+                  image.groups[r.group].start = r.start;
+                  image.groups[r.group].entries.clear();
+                },
+                [&](const AppendOrigin& r) {
+                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                  REQUIRE(r.first.value() == log.size() + 1);
+                  log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
+                },
+                [&](const DropOriginPrefix& r) {  // by default, what it has, this log keeps
+                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                  if (r.skips) log = {r.upto, {}, true};
+                  if (log.size() < r.upto.seq.value())
+                    log = {r.upto, {}};  // a sealed log continues
+                  if (drops_origin_prefixes_ && r.upto.seq > log.before.seq) {
+                    const auto kept = static_cast<std::ptrdiff_t>(log.size() - r.upto.seq.value());
+                    log = {r.upto, {log.entries.end() - kept, log.entries.end()}};
+                  }
+                  log.skipped = r.skips;
+                },
+                [&](const DeleteOrigin& r) {
+                  image.groups[r.group].origins.erase({r.era, r.origin});
+                },
+                [](const RepairEntries&) {},
+                [](const RepairOrigin&) {},
+                [&](const DropGroup& r) { image.groups.erase(r.group); },
+                [&](const ActInMode& r) {
+                  image.groups[r.group].acted = std::max(image.groups[r.group].acted, r.index);
+                },
+                [&](const DropEra& r) {
+                  std::erase_if(image.groups[r.group].origins,
+                                [&](const auto& one) { return one.first.first == r.era; });
+                },
+            },
+            record);
       }
     }
     return image;

@@ -69,23 +69,21 @@ TEST_F(LostState, RefusesASnapshotOlderThanWhatItActedOn) {
 }
 
 // Entries 11 and 12 are committed here, and the leader has another entry 11.
-TEST(LostBranch, ASnapshotOfACommonEntryDropsTheEntriesAfterIt) {
+TEST(Contradiction, NeitherTheLogNorTheStateIsReplacedUntilTheOperatorAllowsIt) {
   Recovered recovered = BehindTheLog();
   recovered.groups.front().applied = At(12, 1);
-  Payload& stored = recovered.groups.back().start.catalogue;
-  Catalogue catalogue = Catalogue::Decode(stored.bytes()).value();
-  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion7));
-  stored = Payload(catalogue.Encode());
   Fixture f(recovered, Fixture::DefaultOptions());
-  f.From(2, f.Append(Term(2), At(10, 1), {Term(2)}, Index(10)));
-  ASSERT_TRUE(f.Group().needs_state());
-  const InstallChunk install =
-      Fixture::All<InstallChunk>(SendSnapshot(f, At(10, 1), Term(2))).at(0);
-  const FlushMap flush =
-      Fixture::All<FlushMap>(f.Step(ChunkInstalled{install.id, kGroup, 0, true})).at(0);
-  f.Step(MapFlushed{flush.id, {}, true});
-  EXPECT_EQ(f.Group().log().last(), At(10, 1));
-  EXPECT_EQ(f.Group().commit(), Index(10));
+  const Effects refused = f.From(2, f.Append(Term(2), At(10, 1), {Term(2)}, Index(10)));
+  EXPECT_TRUE(Fixture::Sent<AppendReply>(refused).empty());
+  EXPECT_TRUE(f.Group().recovery().is_contradicted());
+  EXPECT_EQ(f.Group().leader(), NodeId());
+  for (const Term term : {Term(2), Term(3)})
+    EXPECT_TRUE(Fixture::All<InstallChunk>(SendSnapshot(f, At(20, 2), term)).empty());
+  EXPECT_EQ(f.Group().log().last(), At(12, 1));
+  EXPECT_TRUE(IsRefusedAsLoading(f.Read()));
+
+  f.Step(ClearContradictions{});
+  EXPECT_EQ(Fixture::All<InstallChunk>(SendSnapshot(f, At(20, 2), Term(3))).size(), 1U);
 }
 
 TEST_F(LostState, RefusesClientsUntilTheSnapshotIsInUse) {

@@ -268,28 +268,5 @@ TEST(RecoveringVoters, AQuorumIsAMajorityWithoutThemOrAllVoters) {
   }
 }
 
-TEST(RecoveringVoters, ACommitDoesNotWaitForAVoterOnALostBranchButNeedsAMajority) {
-  constexpr unsigned kSets = 1U << 4;
-  for (unsigned voters = 1; voters < kSets; ++voters) {
-    for (unsigned recovering = 0; recovering < kSets; ++recovering) {
-      for (unsigned lost = 0; lost < kSets; ++lost) {
-        for (unsigned yes = 0; yes < kSets; ++yes) {
-          const auto is_majority = [&](unsigned nodes) {
-            return 2 * std::popcount(nodes & voters) > std::popcount(voters);
-          };
-          const auto reached = [&](NodeId node) {
-            return Index(Contains(SetOf(yes), node) ? 9 : 4);
-          };
-          const bool commits = is_majority(yes & ~recovering) ||
-                               (is_majority(yes) && ((yes | lost) & voters) == voters);
-          ASSERT_EQ(CommittedIndex(ConfigurationOf(SetOf(voters)), reached, SetOf(recovering),
-                                   SetOf(lost)),
-                    Index(commits ? 9 : 4));
-        }
-      }
-    }
-  }
-}
-
 }  // namespace
 }  // namespace quorate::quorum_test

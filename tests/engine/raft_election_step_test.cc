@@ -204,28 +204,20 @@ TEST(Rule10, TimeoutsAreDrawnFromTheSeed) {
   EXPECT_NE(deadline(1), deadline(2));
 }
 
-TEST(Rule10, ASoleVoterSkipsTermsIfAFormerMemberMayHoldThem) {
-  const auto first_term = [](Index configured_at) {
-    Recovered recovered = Fixture::Fresh(1);
-    RecoveredGroup& group = recovered.groups.front();
-    group.hard.term = Term(1);
-    group.start.entry = group.applied = At(5, 1);
-    group.last = Index(5);
-    group.start.configuration_index = configured_at;
-    Fixture f(recovered, Fixture::DefaultOptions());
-    f.Pass(Seconds(1));
-    return f.Group().term();
-  };
-  EXPECT_EQ(first_term(Index()), Term(2));
-  EXPECT_GT(first_term(Index(4)), Term(2));
-}
-
-TEST(Rule10, ARecoveringCandidateSkipsTermsEvenIfAllVotersAnswer) {
-  Recovered recovered = Fixture::Fresh(2);
-  recovered.groups.front().hard.is_recovering = true;
-  Fixture f(recovered, Fixture::DefaultOptions());
-  f.BecomeCandidate();
-  EXPECT_GT(f.Group().term(), Term(1));
+// The two nodes stand for one, before and after a restore.
+TEST(Rule10, EachCampaignDrawsItsTermFromTheNextStride) {
+  Options options = Fixture::DefaultOptions();
+  options.term_stride = kTermStride;
+  Fixture first(Fixture::Fresh(3), options);
+  Fixture second(Fixture::Fresh(3), options);
+  second.Pass(Seconds(1));
+  for (std::uint64_t campaign = 1; campaign <= 3; ++campaign) {
+    first.BecomeCandidate();
+    second.BecomeCandidate();
+    EXPECT_EQ(first.Group().term().value() / kTermStride, campaign);
+    EXPECT_EQ(second.Group().term().value() / kTermStride, campaign);
+    EXPECT_NE(first.Group().term(), second.Group().term());
+  }
 }
 
 // ---- rule 11: the disk -------------------------------------------------------------------------------

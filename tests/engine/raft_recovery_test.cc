@@ -2,8 +2,10 @@
 // the node that its disk is old.
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "tests/cluster/cluster.h"
 
@@ -13,6 +15,8 @@ namespace {
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
 constexpr NodeId kC{3};
+
+constexpr Duration kStartWait = Seconds(10);
 
 class OldDiskRecovery : public testing::Test {
  protected:
@@ -44,11 +48,31 @@ class OldDiskRecovery : public testing::Test {
     return {};
   }
   bool IsRecovering(NodeId node) {
-    return std::ranges::any_of(cluster_.host(node)->replica().groups(),
-                               [](const auto& one) { return one.second.is_recovering(); });
+    return std::ranges::any_of(cluster_.host(node)->replica().groups(), [](const auto& one) {
+      return one.second.recovery().is_recovering();
+    });
   }
 
-  Cluster cluster_{3};
+  const Recovery& RecoveryOf(NodeId node) { return cluster_.raft(node).recovery(); }
+  std::optional<Refusal> RefusalOf(RequestId request) {
+    cluster_.Settle();
+    const Cluster::Answer* const answer = cluster_.AnswerTo(request);
+    if (answer == nullptr || answer->outcome.kind != OutcomeKind::kNotApplied) return std::nullopt;
+    return answer->outcome.refusal;
+  }
+  GroupId Create(const std::string& name, Mode mode) {
+    EXPECT_TRUE(IsDone(cluster_.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+                                    EncodeCatalogueCommand(CreateNamespace{name, mode}))));
+    return std::prev(cluster_.host(kA)->replica().groups().end(), 2)->first;
+  }
+
+  static Options SkippingTerms() {
+    Options options = Cluster::TestOptions();
+    options.term_stride = kTermStride;
+    return options;
+  }
+
+  Cluster cluster_{3, SkippingTerms()};
   int puts_ = 0;
 };
 
@@ -88,7 +112,7 @@ TEST_F(OldDiskRecovery, ALeaderCommitsAndReadsNothingWithARecoveringNodeAlone) {
   EXPECT_FALSE(Put(kA));
   EXPECT_FALSE(IsDone(read));
   EXPECT_EQ(cluster_.raft(kA).commit(), commit);
-  EXPECT_TRUE(cluster_.raft(kC).is_recovering()) << "although it has caught up";
+  EXPECT_TRUE(cluster_.raft(kC).recovery().is_recovering()) << "although it has caught up";
   EXPECT_FALSE(cluster_.raft(kA).leads());
 }
 
@@ -112,7 +136,7 @@ TEST_F(OldDiskRecovery, ANamespaceThatTheCopyLacksStartsAsRecovering) {
       cluster_.Pass(Milliseconds(10));
   }
   ASSERT_EQ(groups.size(), 3U);
-  EXPECT_TRUE(std::next(groups.begin())->second.is_recovering());
+  EXPECT_TRUE(std::next(groups.begin())->second.recovery().is_recovering());
   cluster_.Run(Seconds(3));
   EXPECT_FALSE(IsRecovering(kC));
 }
@@ -128,6 +152,7 @@ TEST_F(OldDiskRecovery, AMajorityOfOldDisksServesWithAllVotersAndRaisesTheAlarm)
   Restore(kC, of_c);
   EXPECT_FALSE(Put(kB));
   cluster_.Boot(kA);
+  cluster_.Run(Seconds(3));
   EXPECT_TRUE(Put(kB));
   EXPECT_FALSE(IsRecovering(kB) || IsRecovering(kC));
   EXPECT_TRUE(cluster_.raft(kC).log().Holds(acknowledged));
@@ -146,7 +171,7 @@ TEST_F(OldDiskRecovery, ALateNoticeRaisesTheAlarmAndBlocksNothing) {
 }
 
 // Nothing tells it that its disk is old.
-TEST_F(OldDiskRecovery, ARestoredSoleVoterLeadsANewTermSoItsLearnersNoticeTheLoss) {
+TEST_F(OldDiskRecovery, ARestoredSoleVoterLeadsANewTermSoItsLearnersKeepWhatItHasLost) {
   cluster_.Feed(kA,
                 ChangeConfiguration{kDefaultNamespace,
                                     {{ChangeKind::kAddLearner, kB}, {ChangeKind::kAddLearner, kC}},
@@ -156,17 +181,18 @@ TEST_F(OldDiskRecovery, ARestoredSoleVoterLeadsANewTermSoItsLearnersNoticeTheLos
   ASSERT_FALSE(cluster_.raft(kA).configuration().HasVoterBesides(kA));
   const Cluster::Disk copy = cluster_.CopyDisk(kA);
   cluster_.AllowSplitLogs();
+  Digest kept;
   for (int restores = 0; restores < 4; ++restores) {
     cluster_.RestoreDisk(kA, copy);
     cluster_.Boot(kA);
     cluster_.Run(Seconds(3));
     ASSERT_TRUE(Put(kA));
+    if (restores == 0) kept = cluster_.host(kA)->machine(kDefaultNamespace)->digest();
     for (const NodeId learner : {kB, kC}) {
-      EXPECT_EQ(cluster_.host(learner)->machine(kDefaultNamespace)->digest(),
-                cluster_.host(kA)->machine(kDefaultNamespace)->digest());
+      EXPECT_EQ(cluster_.host(learner)->machine(kDefaultNamespace)->digest(), kept);
+      EXPECT_EQ(CasesOf(learner, "contradicted").empty(), restores == 0);
     }
   }
-  EXPECT_FALSE(CasesOf(kB, "writes_may_be_missing").empty());
 }
 
 TEST_F(OldDiskRecovery, ARecoveringNodeNeverSaysThatItLacksAnEntry) {
@@ -183,6 +209,169 @@ TEST_F(OldDiskRecovery, ARecoveringNodeNeverSaysThatItLacksAnEntry) {
   const auto* const reply = std::get_if<RepairReply>(&cluster_.packets().back().message.message);
   ASSERT_NE(reply, nullptr);
   EXPECT_EQ(reply->verdict, RepairVerdict::kDamaged);
+}
+
+// ---- a copy of the files
+
+TEST_F(OldDiskRecovery, ACopyOfTheFilesRecoversWithoutAnyPeerThatRevealsIt) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  cluster_.Isolate(kB);
+  ASSERT_TRUE(Put(kA));
+  const EntryId acknowledged = cluster_.raft(kA).log().last();
+  cluster_.Crash(kA);
+  cluster_.Heal();
+  cluster_.RestoreDisk(kC, copy);
+  cluster_.SetCopied(kC, true);
+  cluster_.Boot(kC);
+  EXPECT_FALSE(Put(kB));
+  EXPECT_FALSE(cluster_.host(kC)->replica().has_recovered());
+  cluster_.Boot(kA);
+  EXPECT_TRUE(Put(kB));
+  EXPECT_TRUE(cluster_.raft(kB).log().Holds(acknowledged));
+  EXPECT_TRUE(cluster_.host(kC)->replica().has_recovered());
+}
+
+TEST_F(OldDiskRecovery, OnlyTheBirthFileKeepsTheRecoveryOfACopy) {
+  cluster_.Crash(kA);
+  cluster_.SetCopied(kC, true);
+  cluster_.Restart(kC);
+  EXPECT_FALSE(Put(kB));
+  cluster_.SetCopied(kC, false);
+  cluster_.Restart(kC);
+  EXPECT_TRUE(Put(kB));
+}
+
+TEST_F(OldDiskRecovery, AClusterOfCopiesServesAfterTheWaitAndRaisesTheAlarm) {
+  cluster_.options().start_wait = kStartWait;
+  for (const NodeId node : {kA, kB, kC}) cluster_.Crash(node);
+  for (const NodeId node : {kA, kB, kC}) {
+    cluster_.SetCopied(node, true);
+    cluster_.Boot(node);
+  }
+  cluster_.Run(kStartWait - Milliseconds(10));
+  EXPECT_EQ(cluster_.LeaderOf(), NodeId());
+  cluster_.Run(Seconds(3));
+  EXPECT_TRUE(Put(kB));
+  EXPECT_FALSE(CasesOf(cluster_.LeaderOf(), "writes_may_be_missing").empty());
+}
+
+TEST_F(OldDiskRecovery, ARecoveringNodeRefusesTheClientsOfEitherMode) {
+  const GroupId eventual = Create("sessions", Mode::kEventual);
+  const auto refusals = [&] {
+    std::vector<std::optional<Refusal>> all;
+    for (const GroupId group : {kDefaultNamespace, eventual}) {
+      all.push_back(RefusalOf(cluster_.Ask(kC, RequestKind::kRead, group, EncodeQuery(Get{"k"}))));
+      all.push_back(RefusalOf(
+          cluster_.Ask(kC, RequestKind::kWrite, group, EncodeCommand(quorate::Put{"k", "v"}))));
+    }
+    return all;
+  };
+  cluster_.Isolate(kC);
+  cluster_.SetCopied(kC, true);
+  cluster_.Restart(kC);
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(refusals(), std::vector(4, std::optional(Refusal::kLoading)));
+  cluster_.Heal();
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(refusals(), std::vector(4, std::optional<Refusal>()));
+}
+
+// ---- the wait after a start
+
+class StartWait : public OldDiskRecovery {
+ protected:
+  StartWait() { cluster_.options().start_wait = kStartWait; }
+};
+
+TEST_F(StartWait, EndsWithABarrierAndRaisesNoAlarm) {
+  for (const NodeId node : {kC, kB, kA}) {
+    cluster_.Restart(node);
+    EXPECT_TRUE(RecoveryOf(node).is_waiting());
+    cluster_.Run(Seconds(1));
+    EXPECT_EQ(RecoveryOf(node).stage(), Recovery::Stage::kConfirmed);
+    EXPECT_TRUE(CasesOf(node, "old_disk").empty());
+  }
+}
+
+TEST_F(StartWait, DoesNotDelayAClusterWhoseNodesAllRestart) {
+  for (const NodeId node : {kA, kB, kC}) cluster_.Crash(node);
+  for (const NodeId node : {kA, kB, kC}) cluster_.Boot(node);
+  EXPECT_TRUE(Put(kB));
+  for (const NodeId node : {kA, kB, kC}) {
+    EXPECT_EQ(RecoveryOf(node).stage(), Recovery::Stage::kConfirmed);
+    EXPECT_TRUE(CasesOf(node, "writes_may_be_missing").empty());
+  }
+}
+
+TEST_F(StartWait, CompletesNoMajorityUntilItRunsOut) {
+  for (const NodeId down : {kB, kA}) {  // a follower, and then the leader
+    cluster_.Crash(down);
+    cluster_.Restart(kC);
+    const Index commit = cluster_.raft(down == kA ? kB : kA).commit();
+    const RequestId read = cluster_.AskGet(kC, "k");
+    EXPECT_FALSE(Put(kC));
+    EXPECT_FALSE(IsDone(read));
+    EXPECT_EQ(cluster_.raft(down == kA ? kB : kA).commit(), commit);
+    cluster_.Run(kStartWait);
+    EXPECT_TRUE(Put(kC));
+    cluster_.Boot(down);
+    cluster_.Run(Seconds(1));
+    cluster_.Feed(cluster_.LeaderOf(), TransferLeadership{kDefaultNamespace, kA});
+    cluster_.Run(Seconds(1));
+  }
+}
+
+TEST_F(StartWait, ProtectsTheWritesThatARollbackHasLost) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  cluster_.Isolate(kB);
+  ASSERT_TRUE(Put(kA));
+  const EntryId acknowledged = cluster_.raft(kA).log().last();
+  cluster_.Crash(kA);
+  cluster_.Heal();
+  cluster_.RestoreDisk(kC, copy);
+  cluster_.Boot(kC);
+  EXPECT_FALSE(Put(kB));
+  cluster_.Boot(kA);
+  EXPECT_TRUE(Put(kB));
+  EXPECT_TRUE(cluster_.raft(kB).log().Holds(acknowledged));
+}
+
+TEST_F(StartWait, LeavesAnIdleEventualNamespaceAlone) {
+  const GroupId eventual = Create("sessions", Mode::kEventual);
+  cluster_.Run(Seconds(3));
+  const NodeId follower = cluster_.LeaderOf(eventual) == kC ? kB : kC;
+  const EntryId last = cluster_.raft(kA, eventual).log().last();
+  cluster_.Restart(follower);
+  cluster_.Run(kStartWait + Seconds(3));
+  EXPECT_EQ(cluster_.raft(kA, eventual).log().last(), last);
+
+  cluster_.Isolate(follower);
+  cluster_.Restart(follower);
+  EXPECT_TRUE(IsDone(cluster_.Ask(follower, RequestKind::kWrite, eventual,
+                                  EncodeCommand(quorate::Put{"k", "v"}))));
+}
+
+// ---- beyond the fault model
+
+TEST_F(OldDiskRecovery, TheLastHolderOfLostWritesKeepsThemAndTheOthersServe) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  cluster_.Isolate(kB);
+  ASSERT_TRUE(Put(kA));
+  const Digest kept = cluster_.host(kA)->machine(kDefaultNamespace)->digest();
+  cluster_.Heal();
+  cluster_.Isolate(kA);
+  cluster_.AllowSplitLogs();
+  cluster_.RestoreDisk(kC, copy);
+  cluster_.Boot(kC);
+  cluster_.Run(Seconds(3));
+  ASSERT_TRUE(Put(kB));
+  cluster_.Heal();
+  EXPECT_TRUE(Put(kB));
+  EXPECT_TRUE(Put(kC));
+  EXPECT_FALSE(cluster_.host(kA)->stopped());
+  EXPECT_EQ(cluster_.host(kA)->machine(kDefaultNamespace)->digest(), kept);
+  EXPECT_EQ(CasesOf(kA, "contradicted").size(), 1U);
+  EXPECT_EQ(RefusalOf(cluster_.AskGet(kA, "k")), Refusal::kLoading);
 }
 
 }  // namespace

@@ -37,6 +37,8 @@ class ReplicaFixture {
     options.election_timeout_min = Milliseconds(150);
     options.election_timeout_max = Milliseconds(300);
     options.resend = Milliseconds(100);
+    options.start_wait = {};
+    options.term_stride = 1;
     return options;
   }
   static Recovered Fresh(std::uint32_t voters) {

@@ -304,7 +304,9 @@ TEST(Restore, TheOnlyHolderOfTheForgottenWritesLagsBehindTheCompactedRaftLog) {
 }
 
 TEST(Restore, TheVoteOfARestoredNodeDoesNotGiveATermASecondLeader) {
-  RestoredCluster cluster;
+  Options options = Cluster::TestOptions();
+  options.term_stride = kTermStride;
+  RestoredCluster cluster(options);
   Cluster& nodes = cluster.nodes;
   nodes.Feed(nodes.LeaderOf(kDefaultNamespace), TransferLeadership{kDefaultNamespace, kB});
   nodes.Run(Seconds(1));
@@ -312,7 +314,7 @@ TEST(Restore, TheVoteOfARestoredNodeDoesNotGiveATermASecondLeader) {
   nodes.Isolate(kB);
   nodes.Run(Seconds(3));
   const Term forgotten = nodes.raft(kA, kDefaultNamespace).term();
-  ASSERT_EQ(forgotten, Next(nodes.raft(kB, kDefaultNamespace).term()));
+  ASSERT_GT(forgotten, nodes.raft(kB, kDefaultNamespace).term());
   nodes.AllowSplitLogs();
   nodes.Crash(kA);
   nodes.RestoreDisk(kC, copy);
@@ -322,7 +324,7 @@ TEST(Restore, TheVoteOfARestoredNodeDoesNotGiveATermASecondLeader) {
     nodes.TimeOut(kB);
     nodes.Settle();
   }
-  EXPECT_GT(nodes.raft(kB, kDefaultNamespace).term(), forgotten);
+  EXPECT_NE(nodes.raft(kB, kDefaultNamespace).term(), forgotten);
 }
 
 // Nodes B and C apply `request`. Then node C forgets it, and nodes A and C continue the Raft log without node B.
@@ -340,12 +342,7 @@ void LoseSwitch(RestoredCluster& cluster, GroupId group, const SwitchMode& reque
   nodes.Heal();
   nodes.Isolate(kB);
   nodes.Boot(kC);
-  // Node B does not seem silent, so the others skip no terms.
-  for (int i = 0; i < 200; ++i) {
-    for (const NodeId node : {kA, kC})
-      nodes.Feed(node, FrameReceived{kB, cluster.ReplicaOf(node).peers().SessionOf(kB), {}});
-    nodes.Run(Milliseconds(10));
-  }
+  nodes.Run(Seconds(2));
   ASSERT_NE(nodes.raft(kB, group).mode(), nodes.raft(kA, group).mode());
 }
 
@@ -358,7 +355,7 @@ void ReachTerm(Cluster& nodes, GroupId group, Term term) {
   }
 }
 
-TEST(Restore, ALostAttemptToSwitchDoesNotKeepAFollowerFromTheLeadersSnapshot) {
+TEST(Restore, AFollowerKeepsAnAttemptToSwitchThatTheClusterHasLost) {
   RestoredCluster cluster;
   cluster.WriteMany(kB, "common", 3);
   LoseSwitch(cluster, kEventual, {Mode::kStrong, 0});
@@ -367,9 +364,12 @@ TEST(Restore, ALostAttemptToSwitchDoesNotKeepAFollowerFromTheLeadersSnapshot) {
   cluster.Write(kB, "apart");
   ReachTerm(cluster.nodes, kEventual, Next(cluster.nodes.raft(kB, kEventual).term()));
   cluster.nodes.Heal();
-  cluster.ExpectHealed();
-  EXPECT_EQ(cluster.nodes.raft(kB, kEventual).mode(), cluster.nodes.raft(kA, kEventual).mode());
-  EXPECT_FALSE(cluster.nodes.raft(kB, kEventual).needs_state());
+  const ModeState kept = cluster.nodes.raft(kB, kEventual).mode();
+  cluster.nodes.Run(Seconds(25));
+  EXPECT_TRUE(cluster.nodes.raft(kB, kEventual).recovery().is_contradicted());
+  EXPECT_EQ(cluster.nodes.raft(kB, kEventual).mode(), kept);
+  EXPECT_EQ(cluster.Read(kB, "apart"), "v");
+  for (const NodeId node : {kA, kC}) cluster.Write(node, "later");
 }
 
 // If both logs continue in the same term, Raft takes them for equal, and only the digests differ.
@@ -390,7 +390,8 @@ TEST(Restore, AMemberInAnEraThatTheClusterHasLostRefusesRequestsAndKeepsItsWrite
     for (int i = 0; i < 10; ++i) ASSERT_EQ(put(kA), OutcomeKind::kDone);
     nodes.Heal();
     nodes.Run(Seconds(3));
-    EXPECT_EQ(HealthOf(cluster.ReplicaOf(kB), nodes.raft(kB)), ReplicaHealth::kDiverged);
+    EXPECT_TRUE(nodes.raft(kB).recovery().is_contradicted() ||
+                HealthOf(cluster.ReplicaOf(kB), nodes.raft(kB)) == ReplicaHealth::kDiverged);
     EXPECT_NE(put(kB), OutcomeKind::kDone);
     EXPECT_EQ(nodes.host(kB)->machine(kDefaultNamespace)->row_digest(), rows);
     EXPECT_EQ(put(kC), OutcomeKind::kDone);
@@ -420,7 +421,7 @@ TEST(Restore, AMemberThatFindsItsStateDivergedFinishesTheWriteThatItPrepares) {
 }
 
 // Node A has not heard node C since the copy, so the two continue the Raft log without node B, whose last term is later.
-TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
+TEST(Restore, NoWriteIsOverwrittenAfterASplitRaftLog) {
   for (const int written : {1, 20}) {
     SCOPED_TRACE(written);
     Options options = Compacting();
@@ -451,7 +452,17 @@ TEST(Restore, TheOnlyCompleteStateWinsAfterASplitRaftLog) {
     nodes.Isolate(kC);
     nodes.Run(Seconds(3));
     nodes.Heal();
-    cluster.ExpectHealed();
+    if (written == 1) {  // the two logs agree on all that is committed
+      cluster.ExpectHealed();
+      continue;
+    }
+    nodes.Run(Seconds(25));
+    EXPECT_TRUE(nodes.raft(kB, kEventual).recovery().is_contradicted());
+    EXPECT_EQ(cluster.Read(kB, "apart"), "v");
+    for (const NodeId node : {kA, kC}) {
+      EXPECT_EQ(cluster.Read(node, "new19"), "v");
+      cluster.Write(node, "later");
+    }
   }
 }
 

@@ -146,20 +146,20 @@ inline Restart() {
   BeginWait(true)
 }
 
-/* Code: Recovery::EndWait */
+/* Code: Raft::EndWait */
 inline TimeOut() {
   me.waiting && !me.rolled_back -> me.waiting = false; ForgetBarriers()
 }
 
 /* A peer's watermark reveals the rollback. After the barrier it changes nothing.
-   Code: Raft::BeginRecovery, Recovery::OnOldDisk */
+   Code: Raft::BeginRecovery */
 inline Watermark() {
   me.rolled_back -> me.rolled_back = false;
   TRY(BUG != WAIT_IGNORES_WATERMARK -> me.recovering = true; me.waiting = false)
 }
 
 /* The copy has the term of entry e, and the entries before it.
-   Code: Raft::BeginRecovery, Recovery::OnOldDisk */
+   Code: Raft::BeginRecovery */
 inline Restore() {
   HAS(RESTORED, n) && restores < RESTORES && e / ENTRIES <= me.term ->
   restores++; EnterTerm(e / ENTRIES); me.log = me.log & (BIT(e) - 1);
@@ -244,7 +244,7 @@ inline Commit() {
 }
 
 /* Ends a recovery or a wait.
-   Code: Raft::NoteRecovery, Raft::HasRecovered, Recovery::OnBarrierCommitted */
+   Code: Raft::NoteRecovery, Raft::HasRecovered, Raft::DriveRecovery */
 inline PassBarrier() {
   IS_FLAGGED(n) ->
   SET_OF(nodes, node[i].term == me.term && !IS_FLAGGED(i));

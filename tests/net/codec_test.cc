@@ -236,7 +236,7 @@ TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
 
 // Encodes `message`, then puts every value that `last` rules out where the byte at `at` stands.
 void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int last,
-                  std::initializer_list<int> also = {}) {
+                  const std::vector<int>& also = {}) {
   std::string bytes = Encoded(message);
   for (int value = 0; value < 256; ++value) {
     bytes[at] = static_cast<char>(value);
@@ -246,17 +246,25 @@ void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int las
   }
 }
 
+// A recovering sender adds 128, and a waiting one 64.
+std::vector<int> FlaggedUpTo(int last) {
+  std::vector<int> values;
+  for (int value = 1; value <= last; ++value)
+    values.insert(values.end(), {64 + value, 128 + value, 192 + value});
+  return values;
+}
+
 TEST(Codec, UnknownEnumValuesAreRefused) {
   const GroupId g(1);
   ExpectEnumAt({g, VoteRequest{Term(1), VoteKind::kVote, Term(1), Campaign(1), {}}}, 3, 1, 4);
   const VoteReply reply{Term(1), VoteKind::kVote, Term(1), Campaign(1)};
-  ExpectEnumAt({g, reply}, 3, 1, 4, {129, 130, 131, 132});  // 128 is added by a recovering sender
-  ExpectEnumAt({g, reply}, 6, 0, 1);                        // granted
+  ExpectEnumAt({g, reply}, 3, 1, 4, FlaggedUpTo(4));
+  ExpectEnumAt({g, reply}, 6, 0, 1);  // granted
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4,
-               {129, 130, 131, 132});
+               FlaggedUpTo(4));
   ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 7,
-               {129, 130, 131, 132, 133, 134, 135});
+               FlaggedUpTo(7));
   ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 16);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);

@@ -135,6 +135,7 @@ inline VoteReply AnyVoteReply() {
                   Any<Campaign>()};
   reply.granted = AnyFlag();
   reply.is_recovering = AnyFlag();
+  reply.is_waiting = AnyFlag();
   if (!reply.granted) reply.reason = AnyEnum(DropReason::kStaleTerm, DropReason::kMalformed);
   return reply;
 }
@@ -159,7 +160,7 @@ inline HeartbeatReply AnyHeartbeatReply() {
   HeartbeatReply reply;
   for (std::size_t left = AnySize(4); left > 0; --left) {
     reply.items.push_back({Any<GroupId>(), Any<Term>(), Any<ReadCounter>(), AnyFlag(), AnyFlag(),
-                           AnyFlag(), AnyFlag()});
+                           AnyFlag(), AnyFlag(), AnyFlag()});
   }
   reply.asleep = AnyU64();
   reply.agrees = AnyFlag();
@@ -283,7 +284,8 @@ inline Message MessageOfKind(std::size_t kind) {
     case 3:
       return AppendReply{Any<Term>(),  AnyEnum(AppendVerdict::kAccepted, AppendVerdict::kNoSpace),
                          Any<Index>(), Any<Index>(),
-                         AnyEntryId(), AnyFlag()};
+                         AnyEntryId(), AnyFlag(),
+                         AnyFlag()};
     case 4:
       return CommitNotice{Any<Term>(), AnyEntryId()};
     case 5:
@@ -295,9 +297,10 @@ inline Message MessageOfKind(std::size_t kind) {
     case 8:
       return SnapshotReply{Any<Term>(),
                            AnySnapshotName(),
-                           AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kLostBranch),
+                           AnyEnum(SnapshotVerdict::kWants, SnapshotVerdict::kNeedsAfterLoss),
                            AnyU64(),
                            Any<Index>(),
+                           AnyFlag(),
                            AnyFlag()};
     case 9:
       return TimeoutNow{Any<Term>()};
@@ -409,6 +412,8 @@ inline rc::Gen<Frame> Frames() {
       if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = Any<ClusterId>();
       if (hello.protocol >= kProtocolWithWatermarks)
         hello.heard = {Any<BootNumber>(), Any<PersistSeq>()};
+      if (hello.protocol >= kProtocolWithRestores)
+        hello.restores = static_cast<std::uint32_t>(AnyU64());
       return hello;
     }
     BatchFrame batch{Any<NodeId>(), Any<NodeId>(), AnyConn(), AnyConn(), {}, Any<PersistSeq>()};

@@ -190,7 +190,10 @@ TEST(Link, BatchOfAnEndedSessionMakesItSayHelloOnceAPause) {
 
 TEST(Link, NextAttemptOfThePeerEndsTheSession) {
   Side side = Side::Up();
-  side.Frame(HelloFromB(HelloKind::kAsk, Conn(4, 1), std::nullopt));  // B restarted
+  const HelloFrame restarted = HelloFromB(HelloKind::kAsk, Conn(4, 1), std::nullopt);
+  side.Frame(restarted);
+  EXPECT_EQ(side.Take().front(), "rejected second-copy") << "the former boot may still run";
+  side.Frame(restarted, kOptions.silence);
   EXPECT_EQ(side.Take(), (Lines{"down 1", "n1>n2 hello 1.5.1 seen 1.4.1"}));
   side.Frame(HelloFromB(HelloKind::kAnswer, Conn(4, 1), Conn(5, 1)));
   EXPECT_EQ(side.Take(), Lines{"up 2 boot 4"});
@@ -206,12 +209,12 @@ TEST(Link, NextAttemptThatRepeatsMineEndsOneSessionAndBeginsTheNext) {
 
 TEST(Link, AnswerOfANewAttemptThatDoesNotKnowMineEndsTheSessionAndIsAskedAboutLater) {
   Side side = Side::Up();
-  side.Frame(HelloFromB(HelloKind::kAnswer, Conn(4, 1), Conn(4, 1)));  // no honest peer says so
+  side.Frame(HelloFromB(HelloKind::kAnswer, Conn(3, 2), Conn(4, 1)));  // no honest peer says so
   EXPECT_EQ(side.Take(), Lines{"down 1"});
   const MonoTime due = side.link.NextTimer();
   EXPECT_EQ(due, kStart + kOptions.hello_first);
   side.link.OnTimer(due, side.out);
-  EXPECT_EQ(side.Take(), Lines{"n1>n2 hello 1.5.1 seen 1.4.1"});
+  EXPECT_EQ(side.Take(), Lines{"n1>n2 hello 1.5.1 seen 1.3.2"});
 }
 
 TEST(Link, ResetEndsTheSessionAndBeginsTheNextAttempt) {
@@ -390,11 +393,11 @@ TEST(LinkRefusal, AStrangerUnderAMembersNumberIsNotAcceptedAndLearnsIt) {
   Side side = Side::Up();
   HelloFrame anew = HelloFromB(HelloKind::kAsk, Conn(9, 1), std::nullopt);
   anew.conn_after = BootNumber(2);  // what A knows is 3
-  side.Frame(anew, Seconds(1));
+  side.Frame(anew, kOptions.silence);
   EXPECT_EQ(side.Take(), (Lines{"rejected other-disk", "n1>n2 hello-answer 1.5.1 seen 1.3.1"}));
   EXPECT_TRUE(side.link.up());
   anew.conn_after = BootNumber(3);
-  side.Frame(anew, Seconds(2));
+  side.Frame(anew, kOptions.silence + Seconds(1));
   EXPECT_EQ(side.Take().front(), "down 1");
 }
 

@@ -100,7 +100,9 @@ class LinkWorld {
       if (due == kNever) break;
       now_ = std::max(now_, due);
       Fire();
-      if (now_ - begin > LinkOptions{}.hello_max * 2) return Break("not up in time");
+      // A former boot of the peer counts as running until it has been silent.
+      if (now_ - begin > LinkOptions{}.silence + LinkOptions{}.hello_max * 2)
+        return Break("not up in time");
     }
     for (std::size_t side = 0; side < 2; ++side) {
       if (!sides_[side].link->up()) return Break("silent, but not up");

@@ -31,6 +31,8 @@ class OldDiskLink : public ::testing::Test {
   }
   // Returns whether the node has reported an old disk.
   bool BootNode(std::uint64_t boot, const std::vector<Watermark>& past_boots) {
+    LinkOutputs lost;
+    peer_.Reset(now_, kNode, lost);  // the former boot's connection has closed
     node_ = Boot(kNode, boot, {.last_boot = past_boots.back().boot, .past_boots = past_boots});
     return Meet();
   }
@@ -38,7 +40,7 @@ class OldDiskLink : public ::testing::Test {
     bool is_old = false;
     for (std::deque<HelloFrame> wire{node_.link(kPeer)->Hello()}; !wire.empty(); wire.pop_front()) {
       LinkOutputs out;
-      (wire.front().to == kNode ? node_ : peer_).OnFrame(kStart, wire.front(), out);
+      (wire.front().to == kNode ? node_ : peer_).OnFrame(now_, wire.front(), out);
       for (const LinkOutput& output : out) {
         if (const auto* say = std::get_if<SayHello>(&output)) wire.push_back(say->frame);
         is_old = is_old || std::holds_alternative<OldDisk>(output);
@@ -59,6 +61,7 @@ class OldDiskLink : public ::testing::Test {
     Announce(7);
   }
 
+  MonoTime now_ = kStart;
   LinkTable peer_ = Boot(kPeer, 1, {});
   LinkTable node_ = Boot(kNode, 1, {});
 };
@@ -98,10 +101,11 @@ TEST_F(OldDiskLink, ACrashBeforeThatLosesNoEvidenceAndNorDoesARestartOfThePeer) 
 }
 
 TEST_F(OldDiskLink, ABatchDoesNotStandInForTheHelloThatWouldShowIt) {
+  LinkOutputs lost;
+  peer_.Reset(kStart, kNode, lost);
   HelloFrame stale = peer_.link(kNode)->Hello();
   stale.heard = At(20, 6);
   node_ = Boot(kNode, 30, {.last_boot = BootNumber(20), .past_boots = {At(20, 6)}});
-  LinkOutputs lost;
   node_.OnFrame(kStart, stale, lost);
   peer_.OnFrame(kStart, node_.link(kPeer)->Hello(), lost);
   node_.OnFrame(kStart, peer_.Pack({kNode, peer_.link(kNode)->session(), {}}).value(), lost);
@@ -154,15 +158,71 @@ TEST_F(OldDiskLink, WatermarksAreStoredOnceASecondAndWhenTheLinkBreaks) {
   EXPECT_EQ(peer_.TakeLives(kStart + Seconds(2)).value().at(kNode).heard, At(20, 9));
 }
 
-TEST_F(OldDiskLink, ACopyYieldsToAnOriginalThatStaysConnected) {
-  node_ = Boot(kNode, 30, {.last_boot = BootNumber(10), .past_boots = {At(10, 50)}});
-  node_.SetDisk(PersistSeq(2), true);
-  for (int second = 0; second <= 10; ++second) {
-    EXPECT_FALSE(node_.is_disk_outdated()) << second;
-    LinkOutputs out;
-    node_.OnFrame(kStart + Seconds(second), peer_.link(kNode)->Hello(), out);
+// A clone from the same disk has nothing that a watermark could show.
+TEST_F(OldDiskLink, ACopyYieldsToAnOriginalThatStaysConnectedAndKeepsItsDisk) {
+  for (const Watermark& disk : {At(10, 50), At(20, 7)}) {
+    const LinkSession session = peer_.link(kNode)->session();
+    LinkTable copy = Boot(kNode, 30, {.last_boot = disk.boot, .past_boots = {disk}});
+    copy.SetDisk(PersistSeq(2), true);
+    for (int second = 0; second <= 10; ++second) {
+      const MonoTime now = kStart + Seconds(second);
+      EXPECT_FALSE(copy.is_displaced()) << second;
+      LinkOutputs out;
+      peer_.OnFrame(now, *node_.Pack({kPeer, node_.link(kPeer)->session(), {}}), out);
+      peer_.OnFrame(now, copy.link(kPeer)->Hello(), out);
+      copy.OnFrame(now, peer_.link(kNode)->Hello(), out);
+    }
+    EXPECT_TRUE(copy.is_displaced());
+    EXPECT_FALSE(copy.is_disk_outdated());
+    EXPECT_EQ(peer_.link(kNode)->session(), session);
   }
-  EXPECT_TRUE(node_.is_disk_outdated());
+}
+
+TEST_F(OldDiskLink, ANewBootIsAcceptedOnceTheLinkedOneIsSilent) {
+  node_ = Boot(kNode, 30, {.last_boot = BootNumber(20), .past_boots = {At(20, 7)}});
+  now_ = kStart + LinkOptions().silence - Milliseconds(1);
+  Meet();
+  EXPECT_FALSE(IsUp());
+  now_ = kStart + LinkOptions().silence;
+  EXPECT_FALSE(Meet());
+  EXPECT_TRUE(IsUp());
+}
+
+// Boot 20 had a clock that was ahead, or was a copy's.
+TEST_F(OldDiskLink, ALaterBootThatHasEndedNeedsAGreaterNumberAndARecovery) {
+  BootNode(15, {At(10, 50)});
+  LinkOutputs out;
+  node_.OnFrame(now_, peer_.link(kNode)->Hello(), out);
+  EXPECT_FALSE(IsUp() || node_.is_disk_outdated() || node_.is_displaced());
+  EXPECT_EQ(node_.later_boot(), BootNumber(20));
+  EXPECT_TRUE(BootNode(21, {At(10, 50), At(15, 1)}));
+}
+
+TEST_F(OldDiskLink, NodesLinkExactlyIfTheyCountTheSameRestores) {
+  for (const std::uint32_t own : {0U, 1U, 2U}) {
+    for (const std::uint32_t theirs : {0U, 1U, 2U}) {
+      peer_ = Boot(kPeer, 2, {.restores = theirs});
+      node_ = Boot(kNode, 30, {.restores = own});
+      EXPECT_FALSE(Meet());
+      EXPECT_EQ(IsUp(), own == theirs);
+      EXPECT_EQ(peer_.link(kNode)->peer_conn().has_value(), own == theirs);
+    }
+  }
+}
+
+// Below cluster version 4, no member knows an ID.
+TEST_F(OldDiskLink, OnlyANewMemberLearnsTheCountOfRestores) {
+  for (const bool is_newcomer : {false, true}) {
+    peer_ = Boot(kPeer, 2, {.restores = 3});
+    node_ = LinkTable({99, kNode, Incarnation(1)}, BootNumber(1), {.is_newcomer = is_newcomer});
+    LinkOutputs out;
+    node_.AddPeer(kStart, kPeer, out);
+    node_.Enable(kStart, out);
+    now_ = kStart + Seconds(1);
+    Meet();
+    EXPECT_EQ(IsUp(), is_newcomer);
+    EXPECT_EQ(node_.restores(), is_newcomer ? 3U : 0U);
+  }
 }
 
 TEST_F(OldDiskLink, AWaitingNewMemberAcceptsARestoredNodeOnceThatIsRecovering) {

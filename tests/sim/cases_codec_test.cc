@@ -120,6 +120,7 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
       {StateBacklog{true}, "1701"},
       {LogDamaged{}, "18"},
       {OldDisk{NodeId(1), {BootNumber(2), PersistSeq(3)}}, "1b010203"},
+      {ClearContradictions{}, "1c"},
       {StateDamaged{GroupId(2), Generation(3)}, "190203"},
       {RebuildStepDone{PortRequest(1), GroupId(2), true, false, Payload("x"), {at}},
        "1a010201000178ac0204" + steady + "00"},

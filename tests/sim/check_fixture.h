@@ -138,6 +138,7 @@ class Play {
   void SetHardState(std::uint32_t node, std::uint64_t term, std::uint32_t vote) {
     view(node).term = Term(term);
     view(node).vote = NodeId(vote);
+    view(node).stores_recovery = view(node).is_recovering;
     Write(node,
           quorate::SetHardState{kGroup, {Term(term), NodeId(vote), view(node).is_recovering}});
   }

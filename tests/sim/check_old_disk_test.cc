@@ -246,6 +246,31 @@ TEST(OldDiskChecks, ARecoveringCandidateNeedsAllVoters) {
   }
 }
 
+TEST(OldDiskChecks, ANodeThatKnowsOfItsOldDiskServesOnlyAfterANewEntry) {
+  for (const bool has_applied_new_entry : {false, true}) {
+    Story story;
+    story.RestoreAndNotice();
+    if (has_applied_new_entry) {
+      story.Append(1, {Barrier(1)});
+      story.Spread(2);
+      story.Apply(kRestored, 1);
+      story.Apply(kRestored, 2);
+    }
+    story.view(kRestored).eventual = true;
+    ClientRequest read;
+    read.id = RequestId(1);
+    read.group = kGroup;
+    read.kind = RequestKind::kRead;
+    RunQuery query;
+    query.group = kGroup;
+    query.items.push_back({read.id, {}});
+    story.Ask(kRestored, query);
+    const Input request = ClientRequests{{read}};
+    story.Step(kRestored, &request);
+    EXPECT_VIOLATES(story, has_applied_new_entry ? "nothing" : "OLD-7");
+  }
+}
+
 // ---- the end of a recovery -----------------------------------------------------------------------------
 
 TEST(OldDiskChecks, CatchingUpWithOlderEntriesEndsNoRecovery) {

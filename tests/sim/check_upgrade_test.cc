@@ -42,6 +42,17 @@ TEST_F(ClusterVersionCheck, ANewRecordNeedsTheRaisedVersion) {
   EXPECT_EQ(found(), "VER-1");
 }
 
+TEST_F(ClusterVersionCheck, TheWaitingFlagNeedsVersion8) {
+  AppendReply reply{Term(), AppendVerdict::kAccepted, Index(), Index(), EntryId()};
+  reply.is_waiting = true;
+  const Effects effects = {Send{kB, LinkSession(1), {}, {kDefaultNamespace, reply}}};
+  for (const ClusterVersion committed : {kClusterVersion7, kClusterVersion8}) {
+    Verdicts verdicts;
+    UpgradeCheck(verdicts).OnStep(replica_, Wakeup{}, effects, committed);
+    EXPECT_EQ(verdicts.found(), committed == kClusterVersion7);
+  }
+}
+
 TEST_F(ClusterVersionCheck, WatermarksAndRecoveriesNeedVersion7) {
   const auto send = [](Message message) {
     return Send{kB, LinkSession(1), {}, {kDefaultNamespace, std::move(message)}};

@@ -102,7 +102,7 @@ inline constexpr std::size_t kInputKinds = std::variant_size_v<Input>;
 
 // Requires: kind < kInputKinds. The kinds have the order of `Input`.
 inline Input InputOfKind(std::size_t kind) {
-  static_assert(kInputKinds == 27, "draw the new kind of input too");
+  static_assert(kInputKinds == 28, "draw the new kind of input too");
   switch (kind) {
     case 0:
       return LinkUp{Any<NodeId>(), Any<BootNumber>(), Any<LinkSession>()};
@@ -172,6 +172,8 @@ inline Input InputOfKind(std::size_t kind) {
                              AnyPayload(),       {AnyEntryId(), AnyModeState(), AnyVector()}};
     case 26:
       return OldDisk{Any<NodeId>(), AnyWatermark()};
+    case 27:
+      return ClearContradictions{};
     default:
       UNREACHABLE("kind of input");
   }

@@ -89,6 +89,7 @@ sim_tests = [
   'check_late_writes_test',
   'check_outages_test',
   'check_old_disk_test',
+  'check_kept_data_test',
   'world_old_disk_test',
 ]
 

@@ -156,7 +156,7 @@ const Mistake kMistakes[] = {
      "schedule[0].steps[0].until: must be later than `after`"},
     {"CrashThatLosesLess", With(R"("schedule":[{"at":"1s","do":"crash","node":1,"lose":"half"}])"),
      "schedule[0].lose: must be \"log\", \"map\", \"all\", \"to_image\", \"row\", \"old_map\", "
-     "\"strong_row\", \"origins\" or \"to_memory_image\""},
+     "\"strong_row\", \"origins\", \"to_memory_image\" or \"to_copy\""},
     {"Expect", With(R"("expect":"fail")"),
      "expect: must be \"pass\"; others are not supported yet"},
     // ---- keys

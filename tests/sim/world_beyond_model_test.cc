@@ -73,13 +73,25 @@ TEST(BeyondModel, WithAllChecksALostQuorumFails) {
 }
 
 // Nodes 1 and 2 forget two seconds of writes, and elect a leader before they meet node 3.
-TEST(BeyondModel, ASnapshotOverContradictedDataIsFound) {
-  const RunResult result = RunOf(kBeyond + std::string(R"("schedule":[
+constexpr const char* kRollBackTwo = R"("schedule":[
     {"at":"1s","do":"image","node":1},{"at":"1s","do":"image","node":2},
-    {"at":"2s","do":"isolate","node":3,"for":"2s"},
+    {"at":"2s","do":"isolate","node":3,"for":"2500ms"},
     {"at":"2s","do":"old_image","node":1,"for":"10ms"},
-    {"at":"2s","do":"old_image","node":2,"for":"10ms"}])"));
-  EXPECT_EQ(result.violation.value_or(Violation()).id, "KEEP-2") << FoundBy(result);
+    {"at":"2s","do":"old_image","node":2,"for":"10ms"}])";
+
+TEST(BeyondModel, TheLastHolderOfLostWritesKeepsThem) {
+  const RunResult result = RunOf(kBeyond + std::string(kRollBackTwo));
+  EXPECT_EQ(FoundBy(result), "nothing");
+  EXPECT_GT(CountOf(result.marks, "old_disk.contradicted"), 0U);
+  EXPECT_GT(CountOf(result.checked, "KEEP-4"), 0U);
+}
+
+TEST(BeyondModel, WithAllChecksAContradictionFails) {
+  const Scenario scenario = ScenarioOf(Text(kBeyond + std::string(kAllChecks) + kRollBackTwo));
+  RunConfig config = Draw(scenario, 1);
+  config.cluster.options.start_wait = {};
+  config.checks.ignored.set().reset(static_cast<std::size_t>(Check::kNoContradiction));
+  EXPECT_EQ(RunOnce(scenario, config, 1, {}).violation.value_or(Violation()).id, "OLD-8");
 }
 
 TEST(BeyondModel, ARecordRunsAsWrittenUnlessItSaysThatItIsInsideTheModel) {

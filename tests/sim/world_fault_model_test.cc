@@ -20,6 +20,7 @@ struct Cluster {
   int nodes = 3;
   int spares = 0;
   std::string options = "";  // each followed by a comma
+  std::string keys = "";     // likewise
 };
 
 // `more`: further keys, each after a comma.
@@ -42,7 +43,8 @@ std::string Withheld(Entries entries, const Cluster& cluster = {}, std::uint64_t
   const Scenario scenario =
       ParseScenario(
           Cat(R"({"format":1,"about":"Test.","time":{"horizon":"5s"},"cluster":{"nodes":)",
-              cluster.nodes, R"(,"spares":)", cluster.spares, R"(,"options":{)", cluster.options,
+              cluster.nodes, R"(,"spares":)", cluster.spares, ",", cluster.keys, R"("options":{)",
+              cluster.options,
               R"("heartbeat":"50ms","election_timeout":["150ms","300ms"]}},
           "workload":{"clients":3,"rate":"60/s","keys":200,"skew":0,"timeout":"500ms",
                       "ops":{"put":1}},"schedule":[)",
@@ -131,12 +133,26 @@ TEST(FaultModel, AnOriginEntryIsDamagedOnlyIfASoundNodeHoldsIt) {
   EXPECT_GT(std::ranges::count(isolated, 'W'), std::ranges::count(connected, 'W'));
 }
 
-TEST(FaultModel, ARollbackNeedsEveryVoterToHaveHeardTheNodeSinceTheCopy) {
+TEST(FaultModel, ARollbackThatWaitsNeedsNoPeerToHaveHeardTheNode) {
   const std::string image = At(1'000, "image", 3);
   EXPECT_EQ(Withheld({image, Restore(3'000, 3)}), "..");
-  EXPECT_EQ(Withheld({image, At(900, "isolate", 2, R"(,"for":"3s")"), Restore(3'000, 3)}), "..W");
-  EXPECT_EQ(Withheld({image, At(900, "crash", 2, R"(,"for":"3s")"), Restore(3'000, 3)}), "..W");
-  EXPECT_EQ(Withheld({image, Restore(3'000, 3)}, {.options = R"("max_past_boots":2,)"}), ".W");
+  EXPECT_EQ(Withheld({image, At(900, "isolate", 2, R"(,"for":"3s")"), Restore(3'000, 3)}), "...");
+  EXPECT_EQ(Withheld({image, At(900, "crash", 2, R"(,"for":"3s")"), Restore(3'000, 3)}), "...");
+  EXPECT_EQ(Withheld({image, Restore(3'000, 3)}, {.options = R"("max_past_boots":2,)"}), "..");
+}
+
+// Half of the boots are of the old release, so some seeds reach version 8.
+TEST(FaultModel, AtVersion7ARollbackNeedsEveryVoterToHaveHeardTheNodeSinceTheCopy) {
+  const Cluster old{.keys = R"("old_release_until":"5s","old_version":7,)"};
+  const std::string image = At(1'000, "image", 3);
+  std::string isolated;
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    EXPECT_EQ(Withheld({image, Restore(3'000, 3)}, old, seed), "..");
+    isolated +=
+        Withheld({image, At(900, "isolate", 2, R"(,"for":"3s")"), Restore(3'000, 3)}, old, seed)
+            .back();
+  }
+  EXPECT_TRUE(isolated.contains('W'));
 }
 
 // The peer has stored what it had heard, although that was less than a second ago.

@@ -96,7 +96,8 @@ NodeReport ParseNodeReport(const RespReply& reply) {
         .has_unreplicated_writes = HealthField(group, "unreplicated_writes").integer != 0,
         .voters = NodeIdsOf(HealthField(group, "voters")),
         .outgoing_voters = NodeIdsOf(HealthField(group, "outgoing_voters")),
-        .snapshot_receivers = NodeIdsOf(HealthField(group, "snapshot_receivers"))};
+        .snapshot_receivers = NodeIdsOf(HealthField(group, "snapshot_receivers")),
+        .is_waiting = HealthField(group, "waiting").integer != 0};
   }
   return report;
 }

@@ -31,6 +31,7 @@ struct ReplicaReport {
   NodeIds voters;
   NodeIds outgoing_voters;
   NodeIds snapshot_receivers;
+  bool is_waiting = false;  // since its start, so it completes no majority yet
 };
 
 struct SurveyedAlarm : AlarmReport {

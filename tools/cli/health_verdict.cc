@@ -68,6 +68,7 @@ std::string WhyUnreliable(const Survey& survey, std::int64_t node, std::int64_t 
   if (!replica->second.problem.empty()) return "is not ready (" + replica->second.problem + ")";
   if (best.snapshot_receivers.contains(node)) return "is not ready (needs a snapshot)";
   if (!replica->second.has_quorum) return "reaches no quorum";
+  if (replica->second.is_waiting) return "is waiting after its start";
   return replica->second.lag_ms > kMaxLagToRelyOnMs ? "lags by more than a second" : "";
 }
 

@@ -104,8 +104,10 @@ void Checkers::OnStep(const ObservedStep& step, const Effects& effects) {
   }
   if (node.disk.durable_upto() != PersistSeq()) MakeDurable(node, node.disk.durable_upto());
   old_disks.OnStep(step);
+  if (old_disks.ActsUnaware(step, effects)) eras.OnActedUnaware(node.id);
   for (const GroupView& view : step.views) OnView(step, node.ReplicaOf(view.group), view);
   for (const Effect& effect : effects) OnEffect(step, effect);
+  CheckServing(step, effects);
   if (!step.whole.stopped && step.input != nullptr) {
     for (const GroupView& view : step.views) retention.OnView(node.ReplicaOf(view.group), view);
   }
@@ -117,6 +119,20 @@ void Checkers::OnStep(const ObservedStep& step, const Effects& effects) {
   CheckPendingRequests(step);
   requests.OnStepEnd(node.id);
   for (const GroupView& view : step.views) node.ReplicaOf(view.group).Remember(view);
+}
+
+// Only requests that are served as they arrive: others may have been admitted before the node knew of its old disk.
+void Checkers::CheckServing(const ObservedStep& step, const Effects& effects) {
+  if (step.InputAs<ClientRequests>() == nullptr) return;
+  for (const Effect& effect : effects) {
+    const auto* const prepare = std::get_if<Prepare>(&effect);
+    const auto* const query = std::get_if<RunQuery>(&effect);
+    if (prepare == nullptr && (query == nullptr || query->items.front().request == kOwnQuery))
+      continue;
+    const GhostReplica& replica = step.node.ReplicaOf(prepare ? prepare->group : query->group);
+    const GroupView* const after = step.After(replica.group);
+    old_disks.OnServing(replica, after != nullptr ? *after : replica.last_view);
+  }
 }
 
 void Checkers::OnInput(const ObservedStep& step) {
@@ -131,7 +147,6 @@ void Checkers::OnInput(const ObservedStep& step) {
     snapshots.OnFlushed(node, *flushed);
   } else if (const auto* up = step.InputAs<LinkUp>()) {
     links.OnLinkUp(node, *up);
-    node.MeetPeer(up->peer, up->boot);
   } else if (const auto* opened = step.InputAs<SnapshotOpened>()) {
     retention.OnOpened(node.ReplicaOf(opened->group), *opened);
   } else if (const auto* switched = step.InputAs<GenerationSwitched>()) {
@@ -284,10 +299,10 @@ void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
   const GroupView* after = step.After(query.group);  // the query may have waited for its era
   const GroupView& view = after != nullptr ? *after : replica.last_view;
   if (!replica.last_view.eventual && !view.eventual) return requests.OnQuery(replica, query);
-  // A node that was declared lost, left out or restored does not know how the era ended.
+  // A node that was declared lost, left out, or rolled back without noticing does not know how the era ended.
   const EraId era{query.group, view.era};
   if (!eras.IsLost(step.node.id) && !eras.IsAbsent(step.node.id, era) &&
-      !eras.WasRestored(step.node.id, era))
+      !eras.HasActedUnaware(step.node.id, era))
     dates.OnRead(era, query.date_ms);
   for (const QueryItem& item : query.items) eras.OnQuery(step.node.id, item.request, query.date_ms);
 }
@@ -341,8 +356,7 @@ void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
         snapshots.OnLeft(replica, m);
       },
       [&](const SnapshotReply& m) {
-        if (m.verdict == SnapshotVerdict::kNeeds || m.verdict == SnapshotVerdict::kLostBranch)
-          eras.OnStateAsked(id, replica.group);
+        if (m.verdict == SnapshotVerdict::kNeeds) eras.OnStateAsked(id, replica.group);
         if (m.verdict == SnapshotVerdict::kHolds) promises.OnAckLeft(replica, to, m.term, m.match);
       },
       [&](const TimeoutNow& m) { leaders.OnLeaderMessageLeft(replica, m.term); },

@@ -53,6 +53,7 @@ class Checkers {
 
   void MakeDurable(GhostNode& node, PersistSeq upto);
   void OnInput(const ObservedStep& step);
+  void CheckServing(const ObservedStep& step, const Effects& effects);
   void OnRequest(GhostNode& node, const ClientRequest& request);
   void OnMessageReceived(const ObservedStep& step, const PeerMessage& message);
   void OnRecord(const ObservedStep& step, PersistSeq seq, const LogRecord& record);

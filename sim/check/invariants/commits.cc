@@ -85,6 +85,12 @@ void CommitCheck::OnView(const ObservedStep& step, const GhostReplica& replica,
     replica.Expect(Check::kOwnTermCommit, of == term, "commits entry ", commit, " of term ",
                    of.value_or(Term()), " by counting in term ", term);
   }
+  // A recovering leader counts once its first entry is committed, and may commit more in the same step.
+  if ((led || leads) && replica.IsRecovering()) {
+    Index first = Next(ghost.committed());
+    while (first < commit && replica.written().TermAt(first) != term) first = Next(first);
+    if (first < commit) ExtendCommitted(replica, first, term);
+  }
   if (commit > ghost.committed() && (led || leads)) ExtendCommitted(replica, commit, term);
   if (before != nullptr && !led && !leads) {
     Index verified = std::max(before->commit, view.start.index);

@@ -63,7 +63,6 @@ void GhostReplica::Drop(PersistSeq seq) {
 }
 
 void GhostReplica::Remember(const GroupView& view) {
-  if (!has_view) term_at_boot = view.term;
   if (view.term != last_view.term) ghost.terms.insert(view.term);
   last_view = view;
   last_view.configuration = nullptr;  // the engine owns it
@@ -85,15 +84,7 @@ GhostReplica& GhostNode::ReplicaIn(std::uint32_t slot) {
   return *replicas[slot];
 }
 
-void GhostNode::MeetPeer(NodeId peer, BootNumber number) {
-  if (std::exchange(peer_boots[peer], number) == number) return;
-  for (const std::unique_ptr<GhostReplica>& replica : replicas) {
-    if (replica != nullptr && replica->has_view) replica->term_at_boot = replica->last_view.term;
-  }
-}
-
 void GhostNode::Boot(const Identity& recovered, BootNumber number) {
-  peer_boots.clear();
   identity = recovered;
   boot = number;
   ever_booted = true;

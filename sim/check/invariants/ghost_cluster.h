@@ -67,7 +67,6 @@ struct GhostReplica : Reporter {
   const std::size_t number;  // numbers all replicas densely
   GroupView last_view{};     // outlives the process; has no configuration
   bool has_view = false;
-  Term term_at_boot{};                    // or when it met a new boot of a peer
   bool dropped = false;                   // this boot has dropped the namespace
   bool was_recovering_at_drop = false;    // the drop has deleted the log that would show it
   std::vector<ForgottenLog> forgotten{};  // one for each restore
@@ -79,7 +78,6 @@ struct GhostNode : Reporter {
   bool has_known_disk() const { return ever_booted && !wiped; }
   void Boot(const Identity& recovered, BootNumber number);
   void Crash();
-  void MeetPeer(NodeId peer, BootNumber number);
   // Requires: a copy, and no process.
   void Restore();
 
@@ -90,7 +88,6 @@ struct GhostNode : Reporter {
   std::optional<std::vector<GroupImage>> copy{};  // of the disk, by slot
   Identity identity{};
   BootNumber boot{};
-  std::map<NodeId, BootNumber> peer_boots{};  // that this boot has met
   bool ever_booted = false;
   bool wiped = false;
   std::optional<MonoTime> now{};

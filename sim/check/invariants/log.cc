@@ -84,7 +84,7 @@ void LogCheck::OnView(const ObservedStep& step, const GhostReplica& replica,
   replica.Expect(Check::kPromisedVote, HoldsVote(written.hard, view.term, view.vote), "is in term ",
                  view.term, " with vote ", view.vote, " but wrote ", written.hard.term, " and ",
                  written.hard.vote);
-  replica.Expect(Check::kPromisedVote, written.hard.is_recovering == view.is_recovering,
+  replica.Expect(Check::kPromisedVote, written.hard.is_recovering == view.stores_recovery,
                  "has not written whether it is recovering");
   const EntryId start = written.start().entry;
   const EntryId last = written.last_entry();

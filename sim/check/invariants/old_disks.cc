@@ -59,11 +59,12 @@ void OldDiskCheck::OnCopied(NodeId node) {
   state.copy = state.disk;
 }
 
-void OldDiskCheck::OnRestored(NodeId node) {
+void OldDiskCheck::OnRestored(NodeId node, RestoreKind kind) {
   State& state = nodes_[node.value()];
   REQUIRE(state.copy.has_value());
   SOMETIMES(state.disk.writes.size() > state.copy->writes.size(), "old_disk.of_earlier_boot");
   state.boots_since_restore = 0;
+  state.is_copy = kind == RestoreKind::kFiles;
   state.disk = *state.copy;
   Insert(unnoticed_, node);
 }
@@ -102,6 +103,16 @@ void OldDiskCheck::OnStep(const ObservedStep& step) {
   }
 }
 
+bool OldDiskCheck::ActsUnaware(const ObservedStep& step, const Effects& effects) {
+  if (!Contains(unnoticed_, step.node.id)) return false;
+  const State& state = nodes_[step.node.id.value()];
+  const auto serves = [](const Effect& effect) {
+    return std::holds_alternative<Prepare>(effect) || std::holds_alternative<RunQuery>(effect);
+  };
+  return !state.is_copy && !state.notice &&
+         (step.InputAs<LinkUp>() != nullptr || std::ranges::any_of(effects, serves));
+}
+
 void OldDiskCheck::OnLinkUp(const GhostNode& node, NodeId peer) {
   const State& state = nodes_[node.id.value()];
   const DiskPoint& heard = state.came.receiver;
@@ -112,13 +123,16 @@ void OldDiskCheck::OnLinkUp(const GhostNode& node, NodeId peer) {
               heard.write, " of boot ", heard.boot);
 }
 
-// A leader appends nothing during a transfer, and a recovery of the system group also waits for the catalogue.
+// A leader appends nothing during a transfer, nor for a mere wait in an eventual namespace.
 void OldDiskCheck::NoteReports(const ObservedStep& step, NodeId peer, const HeartbeatReply& reply) {
   for (const HeartbeatReplyItem& item : reply.items) {
-    if (!item.is_recovering || !item.follows || item.group == kSystemGroup) continue;
+    if (!(item.is_recovering || item.is_waiting) || !item.follows) {
+      nodes_[step.node.id.value()].reported.erase({peer, item.group});
+      continue;
+    }
     const auto can_append = [&](const GroupView* view) {
       return view != nullptr && Leads(*view, peer) && view->term == item.term &&
-             !view->handing_over;
+             !view->handing_over && (item.is_recovering || !view->is_eventual_as_applied);
     };
     const GroupView* const view = step.After(item.group);
     if (can_append(view) && can_append(step.node.ReplicaOf(item.group).before()))
@@ -137,10 +151,25 @@ void OldDiskCheck::CheckRecoveriesEnd(const ObservedStep& step, NodeId leader,
         std::min(item.commit.index, view->commit) < entry->second)
       continue;
     step.node.ReplicaOf(item.group)
-        .Expect(Check::kRecoveryNeedsNewEntry, !view->is_recovering,
-                "is still recovering, although n", leader, " has shown it that the new entry ",
-                entry->second, " is committed");
+        .Expect(Check::kRecoveryNeedsNewEntry, !view->is_untrusted(),
+                "is still recovering or waiting, although n", leader,
+                " has shown it that the new entry ", entry->second, " is committed");
   }
+}
+
+bool OldDiskCheck::KnowsOfRestore(NodeId node) {
+  const State& state = nodes_[node.value()];
+  return state.is_copy || state.notice || !Contains(unnoticed_, node);
+}
+
+void OldDiskCheck::OnServing(const GhostReplica& replica, const GroupView& view) {
+  if (replica.forgotten.empty() || !KnowsOfRestore(replica.node.id)) return;
+  const std::map<Term, Index>& newest = replica.forgotten.back().newest;
+  const auto of_term = newest.find(view.applied.term);
+  const bool is_new = view.applied.index != Index() &&
+                      (of_term == newest.end() || view.applied.index > of_term->second);
+  replica.Expect(Check::kRecoveringNodeServesNothing, is_new, "serves a client at entry ",
+                 view.applied, ", which is older than its restore");
 }
 
 void OldDiskCheck::OnView(const GhostReplica& replica, const GroupView& view) {
@@ -148,7 +177,7 @@ void OldDiskCheck::OnView(const GhostReplica& replica, const GroupView& view) {
   std::erase_if(state.reported, [&](const auto& one) {
     return one.first.second == view.group && !Leads(view, one.first.first);
   });
-  if (replica.forgotten.empty() || (Contains(unnoticed_, replica.node.id) && !state.notice)) return;
+  if (replica.forgotten.empty() || !KnowsOfRestore(replica.node.id)) return;
   replica.Expect(Check::kRecoveryNeedsNewEntry, view.is_recovering || !replica.IsRecovering(),
                  "is not recovering, although it holds no committed entry that was created after "
                  "its restore");

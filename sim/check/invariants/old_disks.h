@@ -3,7 +3,7 @@
 // Model: a batch is labelled with its sender's durable writes, and a hello with the latest label that its sender has accepted from
 //   the receiver. A crash takes that memory back to when the node last stored DATA/lives, and so does a restore. A peer *can notice*
 //   an old disk if its hello names a write that the disk lacks. The watermarks in the frames play no part in this.
-// Reported ids: OLD-1, OLD-2 and OLD-5. The checks of votes, commits and reads report OLD-3 and OLD-4.
+// Reported ids: OLD-1, OLD-2, OLD-5 and OLD-7. The checks of votes, commits and reads report OLD-3 and OLD-4.
 #pragma once
 #include <map>
 #include <optional>
@@ -28,11 +28,15 @@ class OldDiskCheck {
   void OnDurable(const GhostNode& node, PersistSeq upto);
   void OnCopied(NodeId node);
   // Requires: a copy, and no process.
-  void OnRestored(NodeId node);
+  void OnRestored(NodeId node, RestoreKind kind);
   // After the step's records.
   void OnStep(const ObservedStep& step);
+  // Whether a node that was rolled back serves an eventual request or gets a link, before anything has told it. After `OnStep`.
+  bool ActsUnaware(const ObservedStep& step, const Effects& effects);
   // After the step's commit.
   void OnView(const GhostReplica& replica, const GroupView& view);
+  // The replica begins to serve a request of a client.
+  void OnServing(const GhostReplica& replica, const GroupView& view);
 
   // The nodes that were restored, and have no durable record of that yet.
   const NodeSet& unnoticed() const { return unnoticed_; }
@@ -52,14 +56,16 @@ class OldDiskCheck {
     std::optional<Disk> copy;
     Heard previous_lives;
     int boots_since_restore = 0;
+    bool is_copy = false;  // its last restore was one of files, which it notices by itself
     // Of the current boot:
     Heard heard;
     FrameLabel came;
     std::optional<PersistSeq> notice;  // the write that records the old disk
-    // As a leader: its last entry when a peer had first reported a recovery over the current link.
+    // As a leader: its last entry when a peer had first reported a recovery or a wait over the current link.
     std::map<std::pair<NodeId, GroupId>, Index> reported;
   };
 
+  bool KnowsOfRestore(NodeId node);
   void OnLinkUp(const GhostNode& node, NodeId peer);
   void NoteReports(const ObservedStep& step, NodeId peer, const HeartbeatReply& reply);
   void CheckRecoveriesEnd(const ObservedStep& step, NodeId leader, const Heartbeat& heartbeat);

@@ -34,11 +34,6 @@ bool RefusesVote(const PeerMessage& message) {
   return vote != nullptr && !vote->granted;
 }
 
-bool IsRecoveringVote(const PeerMessage& message) {
-  const auto* const vote = std::get_if<VoteReply>(&message.message);
-  return vote != nullptr && vote->is_recovering;
-}
-
 bool HasIgnored(const FrameReceived& frame, const GroupView& before, const GroupView& view) {
   // A leader may send more, but may not treat anything that it sent as lost.
   const auto same_peer = [](const PeerView& now, const PeerView& then) {
@@ -115,13 +110,7 @@ void CheckTermChange(const ObservedStep& step, const GhostReplica& replica, cons
   const Term highest = heard.value_or(before.term);
   if (view.term != before.term) {
     const Term known = std::max(before.term, highest);
-    const Configuration& members = *view.configuration;
-    const bool may_skip =
-        before.has_recovering_voter ||
-        (frame != nullptr && std::ranges::any_of(frame->messages, IsRecoveringVote)) ||
-        (members.HasVoterBesides(step.node.id) ? before.applied.term <= replica.term_at_boot
-                                               : members.Members().size() > 1 || members.epoch > 0);
-    const bool campaigns = view.vote == step.node.id && (may_skip || view.term == Next(known));
+    const bool campaigns = view.vote == step.node.id;
     replica.Expect(Check::kTermSource, view.term <= known || campaigns, "adopts term ", view.term,
                    ", which no message carried");
   }

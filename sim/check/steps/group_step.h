@@ -48,7 +48,6 @@ struct ReplicaBefore {
   Standing standing;
   quorate::Phase phase = quorate::Phase::kSteady;
   NodeId witness;
-  bool has_recovering_voter = false;  // in its campaign
 };
 
 // One step fires the timers of a limited number of groups, and the steps for the others are due at once.

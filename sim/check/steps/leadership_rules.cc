@@ -22,39 +22,19 @@ void CheckPreVote(const GroupStep& step) {
   });
 }
 
-void CheckSkippedTerms(const GroupStep& step, bool has_had_leader) {
+// Two campaigns from one term, before and after a restore, must be unlikely to reach the same one.
+void CheckSkippedTerms(const GroupStep& step) {
   const Raft& raft = step.raft;
-  const auto* const candidacy = std::get_if<Candidacy>(&raft.role_state());
-  const Configuration& members = raft.configuration();
-  if (candidacy == nullptr || candidacy->kind != VoteKind::kVote ||
-      raft.term() == step.before.term || !members.HasVoterBesides(raft.self()))
-    return;
-  const bool skips = raft.term() > Next(step.before.term);
-  const auto is_absent_learner = [&](NodeId node) {
-    return node != raft.self() && !members.IsVoter(node) && !step.replica.IsLinkedWith(node);
-  };
-  if (!has_had_leader && step.version_before >= kClusterVersion7 &&
-      std::ranges::any_of(members.Members(), is_absent_learner))
-    return kLeadershipRule(step, skips,
-                           "skips no term after its boot, although a learner may know later ones");
-  if (!skips) return;
-  const auto is_unreachable = [&](NodeId node) {
-    return node != raft.self() && members.IsVoter(node) &&
-           !(step.replica.IsLinkedWith(node) &&
-             step.replica.peers().HeardSince(node, step.now.mono - step.options().heartbeat));
-  };
-  bool has_recovering_voter = step.before.has_recovering_voter;
-  step.Received<VoteReply>(
-      [&](const VoteReply& reply) { has_recovering_voter |= reply.is_recovering; });
-  kLeadershipRule(step,
-                  has_recovering_voter || std::ranges::any_of(members.Members(), is_unreachable),
-                  "skips terms, although it has just heard from all voters");
+  const std::uint64_t stride = step.options().term_stride;
+  if (raft.term() == step.before.term || raft.hard_state().vote != raft.self()) return;
+  kLeadershipRule(step, raft.term().value() / stride > step.before.term.value() / stride,
+                  "skips no terms in its campaign");
 }
 
 void CheckQuiesced(const GroupStep& step) {
   const Raft& raft = step.raft;
   kLeadershipRule(step, !raft.needs_state(), "quiesces while it needs a state");
-  kLeadershipRule(step, !raft.is_recovering(), "quiesces while it is recovering");
+  kLeadershipRule(step, raft.recovery().is_trusted(), "quiesces while it is recovering or waiting");
   const Leader* const leader = raft.leadership();
   if (leader == nullptr) return;
   const Index last = raft.log().last().index;
@@ -104,8 +84,7 @@ void LeadershipRules::OnStep(const GroupStep& step) {
   if (step.raft.asleep()) CheckQuiesced(step);
   CheckCampaign(step);
   CheckPreVote(step);
-  CheckSkippedTerms(step, has_had_leader_);
-  has_had_leader_ = has_had_leader_ || step.raft.leader() != NodeId();
+  CheckSkippedTerms(step);
   if (!step.keeps_leading()) {
     transfer_.reset();
     failed_ = {};
@@ -150,7 +129,7 @@ const Progress* LeadershipRules::FindSuccessor(const GroupStep& step) const {
   const Progress* best = nullptr;
   for (const Progress& peer : step.raft.leadership()->peers) {
     const bool is_healthy = !peer.needs_state && !peer.lacks_space && !peer.paused_until &&
-                            !Contains(step.raft.leadership()->recovering, peer.node) &&
+                            !Contains(step.raft.leadership()->untrusted.all, peer.node) &&
                             step.replica.peers().DiskOf(peer.node) == DiskCondition::kHealthy;
     const bool replies = step.replica.IsLinkedWith(peer.node) &&
                          step.now.mono - peer.there_at() < step.options().election_timeout_min;
@@ -203,10 +182,15 @@ void LeadershipRules::CheckCampaign(const GroupStep& step) {
   const Raft& raft = step.raft;
   const Duration timeout = step.options().election_timeout_max;
   const Duration elapsed = step.now.mono - std::exchange(last_step_at_, step.now.mono);
-  const bool is_idle = raft.leader() == NodeId() && raft.role() == Role::kFollower &&
+  const bool may_defer =
+      raft.recovery().is_recovering() &&
+      step.now.mono - step.replica.clock().started_at() < step.options().start_wait;
+  if (may_defer)
+    kLeadershipRule(step, raft.role() == Role::kFollower, "campaigns too early in its recovery");
+  const bool is_idle = !may_defer && raft.leader() == NodeId() && raft.role() == Role::kFollower &&
                        step.before.term == raft.term() &&
                        raft.configuration().IsVoter(raft.self()) && !step.replica.disk_stalled() &&
-                       !raft.is_restored() &&
+                       !raft.recovery().is_restored() &&
                        (!raft.incoming() || raft.incoming()->phase <= InstallPhase::kWaiting);
   if (elapsed <= timeout) idle_for_ = idle_for_ + elapsed;
   if (!is_idle) idle_for_ = {};

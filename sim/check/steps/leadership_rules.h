@@ -23,8 +23,7 @@ class LeadershipRules {
   void CheckTransferIsNotDue(const GroupStep& step);
   void CheckCampaign(const GroupStep& step);
 
-  bool has_had_leader_ = false;  // in this boot
-  NodeSet ordered_;              // to campaign, since another node last led
+  NodeSet ordered_;  // to campaign, since another node last led
   // Of this leadership:
   MonoTime leads_since_;
   std::optional<Handover> transfer_;  // and when it began

@@ -55,7 +55,8 @@ bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
            !Contains(voters(), raft.self());
   // A write's timestamp may be earlier than the rows of a snapshot that arrived after it.
   if (refusal == Refusal::kLoading)
-    return raft.replays() || raft.needs_state() ||
+    return raft.replays() || raft.needs_state() || raft.recovery().may_have_forgotten() ||
+           std::holds_alternative<OldDisk>(step.input) ||
            (step.InputAs<Prepared>() != nullptr &&
             open.generation != raft.log().start().generation) ||
            (era != nullptr && era->logs().merged() != era->logs().have());
@@ -97,6 +98,7 @@ void CheckReadIsPrompt(const GroupStep& step, const OpenRequest& open) {
   if ((read.kind != RequestKind::kRead && read.kind != RequestKind::kStaleRead) ||
       read.read_level != ReadLevel::kLocal || !open.had_cluster_time || step.raft.replays() ||
       !step.era->state().coverage().redo.empty() || !Decode(read.token.bytes(), token) ||
+      token.era > step.era->era() ||
       (token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen)))
     return;
   bool has_begun = std::ranges::any_of(step.traffic.replies,

@@ -18,7 +18,7 @@ void CheckRepairReply(const GroupStep& step, const RepairReply& reply) {
     const Index index(wanted.number);
     has_held = index <= raft.log().start().entry.index || raft.log().Holds({index, wanted.term});
     is_in_state = has_held && index <= std::max(raft.applied(), raft.log().start().entry.index);
-    has_held |= raft.is_recovering();  // it may have forgotten the entry
+    has_held |= !raft.recovery().is_trusted();  // it may have forgotten the entry
   } else if (step.era != nullptr && wanted.era == step.era->era()) {
     has_held = step.era->logs().have().Holds({wanted.origin, OriginSeq(wanted.number)});
     is_in_state = step.era->logs().merged().Holds({wanted.origin, OriginSeq(wanted.number)});

@@ -41,8 +41,7 @@ ReplicaBefore SummaryOf(const Raft& raft) {
           .applied = raft.applied(),
           .standing = StandingOf(raft.mode()),
           .phase = raft.mode().phase,
-          .witness = raft.rows_of(),
-          .has_recovering_voter = HasRecoveringVoter(raft)};
+          .witness = raft.rows_of()};
 }
 
 // kEveryGroup: it names none.
