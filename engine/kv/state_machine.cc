@@ -149,6 +149,17 @@ void ApplyRelease(Index index, const Entry& entry, KvMeta& meta) {
   meta.coverage.covered.Join(sealed);
 }
 
+// Later entries may have been lost, so their revisions and versions must not be used again.
+void RestartAfterRestore(std::string_view payload, KvMeta& meta) {
+  const std::int64_t time = history::DecodeRestartTime(payload);
+  if (history::RenewsVersions(payload))
+    meta.strong_origin = OriginAfterRestore(meta.strong_origin, static_cast<std::uint64_t>(time));
+  if (meta.history) {
+    meta.history->RestartAfter(history::LastRevisionIssued(history::Signed(meta.revision), time),
+                               meta.revision);
+  }
+}
+
 // The first version that is later than all with this stamp.
 Version Behind(std::uint32_t era, Stamp upto) {
   return {.era = era, .ord = upto.value() + 1, .origin = 0};
@@ -219,12 +230,7 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
         if (absl::Status done = ApplyLate(index, entry, round); !done.ok()) return done;
         break;
       case EntryKind::kRestartHistory:
-        if (round.meta.history) {
-          const std::int64_t last =
-              history::LastRevisionIssued(history::Signed(round.meta.revision),
-                                          history::DecodeRestartTime(entry.payload.bytes()));
-          round.meta.history->RestartAfter(last, round.meta.revision);
-        }
+        RestartAfterRestore(entry.payload.bytes(), round.meta);
         break;
     }
     round.late.EndEntry();
@@ -331,7 +337,7 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return absl::OkStatus();
   }
-  const Version version{.era = mode.era, .ord = index.value(), .origin = 0};
+  const Version version{.era = mode.era, .ord = index.value(), .origin = round.meta.strong_origin};
   const KvLimits limits = LimitsFor(envelope, limits_);
   absl::StatusOr<std::string> reply =
       batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),

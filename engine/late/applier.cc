@@ -359,7 +359,7 @@ bool LateApplier::Store(const Write& write, RowOverlay::Slot& slot) {
   ++state_.applied;
   const std::string rank = EncodeLateRank(write.rank);
   const std::optional<std::string> kept(write.keeps_value() ? slot.value() : std::nullopt);
-  const RowView row{.version = version(),
+  const RowView row{.version = {meta_.mode.era, index().value(), meta_.strong_origin},
                     .expiry_ms = write.expiry_ms,
                     .flags = kRowLate | (write.value ? 0 : kRowTombstone),
                     .value = kept ? std::string_view(*kept) : write.value.value_or(""),

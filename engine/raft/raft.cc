@@ -362,9 +362,11 @@ Entry Raft::Barrier(const StepContext& context) const {
       context.version < VersionOf(EntryKind::kRestartHistory))
     return {hard_.term, EntryKind::kBarrier, {}};
   if (context.version < kClusterVersion4) return {hard_.term, EntryKind::kRestartHistory, {}};
+  const Revision restored = recovery_.restored_revision().value_or(Revision());
   const std::int64_t time =
-      history::RevisionTime(history::Signed(restored_revision_), context.now.wall.ns / 1000);
-  return {hard_.term, EntryKind::kRestartHistory, Payload(history::EncodeRestartTime(time))};
+      history::RevisionTime(history::Signed(restored), context.now.wall.ns / 1000);
+  return {hard_.term, EntryKind::kRestartHistory,
+          Payload(history::EncodeRestartTime(time, context.version >= kClusterVersion8))};
 }
 
 void Raft::BecomeLeader(StepContext& context) {

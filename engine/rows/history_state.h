@@ -43,10 +43,15 @@ inline std::int64_t LastRevisionIssued(std::int64_t last, std::int64_t time) {
 }
 
 // The payload of EntryKind::kRestartHistory from cluster version 4 on: a `RevisionTime`. An empty one stands for 0.
-inline std::string EncodeRestartTime(std::int64_t time) {
+// From version 8 on, a byte follows, and the entry also changes the origin of strong versions (`OriginAfterRestore`).
+inline std::string EncodeRestartTime(std::int64_t time, bool renews_versions = false) {
   std::string out;
   Encoder(out).U64(static_cast<std::uint64_t>(time));
+  if (renews_versions) out.push_back(1);
   return out;
+}
+inline bool RenewsVersions(std::string_view payload) {
+  return payload.size() > sizeof(std::uint64_t);
 }
 inline std::int64_t DecodeRestartTime(std::string_view payload) {
   return payload.empty() ? 0 : static_cast<std::int64_t>(Decoder(payload).U64());

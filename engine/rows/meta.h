@@ -48,6 +48,7 @@ struct KvMeta {
   Coverage coverage = {};
   std::uint64_t ends_digest =
       0;  // of the row with the tables of ends (meta_rows.h); 0: there is none
+  std::uint16_t strong_origin = 0;  // of an entry's first version; from cluster version 8
   friend bool operator==(const KvMeta&, const KvMeta&) = default;
 
   // Forgets what concerns only the era that ends.
@@ -65,6 +66,7 @@ inline constexpr std::uint8_t kMetaFormatWithSpans = 7;
 inline constexpr std::uint8_t kMetaHasCleanup = 16;   // added to any of them
 inline constexpr std::uint8_t kMetaHasLate = 32;      // likewise
 inline constexpr std::uint8_t kMetaHasCoverage = 64;  // likewise
+inline constexpr std::uint8_t kMetaHasOrigin = 128;   // likewise
 
 inline std::uint8_t MetaFormatOf(const KvMeta& meta) {
   if (!meta.history) return kMetaFormat;
@@ -77,7 +79,8 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   Encoder encoder(out);
   encoder.U8(static_cast<std::uint8_t>(
       MetaFormatOf(meta) | (meta.cleanup.empty() ? 0 : kMetaHasCleanup) |
-      (meta.late.empty() ? 0 : kMetaHasLate) | (meta.has_coverage() ? kMetaHasCoverage : 0)));
+      (meta.late.empty() ? 0 : kMetaHasLate) | (meta.has_coverage() ? kMetaHasCoverage : 0) |
+      (meta.strong_origin == 0 ? 0 : kMetaHasOrigin)));
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -100,14 +103,15 @@ inline std::string EncodeMeta(const KvMeta& meta) {
     Encode(meta.coverage, encoder);
     encoder.U64(meta.ends_digest);
   }
+  if (meta.strong_origin != 0) encoder.Varint(meta.strong_origin);
   return out;
 }
 
 inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   Decoder decoder(bytes);
   const std::uint8_t first = decoder.U8();
-  const auto format =
-      static_cast<std::uint8_t>(first & ~(kMetaHasCleanup | kMetaHasLate | kMetaHasCoverage));
+  const auto format = static_cast<std::uint8_t>(
+      first & ~(kMetaHasCleanup | kMetaHasLate | kMetaHasCoverage | kMetaHasOrigin));
   meta.applied.index = Index(decoder.U64());
   meta.applied.term = Term(decoder.U64());
   meta.revision = Revision(decoder.U64());
@@ -139,6 +143,12 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
     meta.coverage = DecodeCoverage(decoder);
     meta.ends_digest = decoder.U64();
     if (!meta.has_coverage()) decoder.Fail();
+  }
+  meta.strong_origin = 0;
+  if ((first & kMetaHasOrigin) != 0) {
+    const std::uint64_t origin = decoder.Varint();
+    meta.strong_origin = static_cast<std::uint16_t>(origin);
+    if (origin == 0 || origin != meta.strong_origin) decoder.Fail();
   }
   return decoder.done() && format == MetaFormatOf(meta);
 }

@@ -1,7 +1,7 @@
 // engine/rows/row_version.h — the version of a row, which identifies one write of its key.
 //
-// Model: in a strong era `ord` is the log index of the write, and `origin` is 0 unless the entry writes a key again
-//   after a client was shown its version (`BatchOp` in kv/txn.h). In an eventual era they are the write's timestamp and
+// Model: in a strong era `ord` is the log index of the write. `origin` is 0 until a restore of the cluster, and rises when the entry
+//   writes a key again after a client was shown its version (`BatchOp` in kv/txn.h). In an eventual era they are the write's timestamp and
 //   origin. Stored: do not change the layout.
 #pragma once
 #include <compare>
@@ -19,6 +19,15 @@ struct Version {
   std::uint16_t origin = 0;
   friend constexpr auto operator<=>(const Version&, const Version&) = default;
 };
+
+// A restored log repeats its indexes, so its versions get another origin: never 0 or the former one, and another for each tenth of
+// a second within 54 minutes, because the same copy may be restored again. `time` is a `history::RevisionTime`.
+constexpr std::uint16_t OriginAfterRestore(std::uint16_t former, std::uint64_t time) {
+  constexpr std::uint64_t kLeast = 0x4000;  // leaves room for `BatchOp` below and above
+  constexpr std::uint64_t kCount = 0x8000;
+  const std::uint64_t step = 1 + time / 10'000 % (kCount - 1);
+  return static_cast<std::uint16_t>(kLeast + (former + kCount - kLeast + step) % kCount);
+}
 
 // Whether a row with that expiry time (0: none) has expired at that cluster time.
 constexpr bool IsOver(std::uint64_t expiry_ms, std::uint64_t date_ms) {

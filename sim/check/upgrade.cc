@@ -128,6 +128,8 @@ void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) 
 
 void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry& entry) {
   if (!IsKnownToVersion1(entry.kind)) ExpectRaised(replica, kClusterVersion2, NameOf(entry.kind));
+  if (entry.kind == EntryKind::kRestartHistory && entry.payload.size() > 8)
+    ExpectRaised(replica, kClusterVersion8, "restart of the versions");
   if (entry.kind == EntryKind::kStrip ||
       (entry.kind == EntryKind::kCollect &&
        DecodeCollect(entry.payload.bytes()).value_or(Collect()).stores_horizon))

@@ -92,7 +92,8 @@ KvReply ReferenceModel::Execute(Index index, const KeyTxn& txn) {
   if (txn.is_put() || txn.form == Form::kBatch) return ExecuteWrites(index, txn.writes);
   KeyWrite write = txn.writes.front();
   if (txn.form == Form::kIncrement) return ExecuteIncrement(index, write.key, txn.by);
-  if (txn.form == Form::kDelete) late_->OnWrite(write.key, {mode_.era, index.value(), 0}, true);
+  if (txn.form == Form::kDelete)
+    late_->OnWrite(write.key, {mode_.era, index.value(), first_origin_}, true);
   if (!Current(write.key).value) return Found(ReplyStatus::kNotFound, write.key);
   if (txn.form == Form::kSetExpiry) write.value = Current(write.key).value;
   return ExecuteWrites(index, {write});
@@ -123,14 +124,14 @@ KvReply ReferenceModel::ExecuteWrites(Index index, const std::vector<KeyWrite>& 
   bool changed = false;
   KvReply reply = Refuse(ReplyStatus::kOk);
   for (const KeyWrite& write : writes) {
-    late_->OnWrite(write.key, {mode_.era, index.value(), 0}, !write.value);
+    late_->OnWrite(write.key, {mode_.era, index.value(), first_origin_}, !write.value);
     const bool was_there = Current(write.key).value.has_value();
     if (write.value || was_there) {
       Write(index, write.key, write.value, write.value ? write.expiry_ms : 0);
       changed = true;
     }
     reply.rows.push_back({write.key, Version{}, std::nullopt});
-    if (write.value) reply.rows.back().version = {mode_.era, index.value(), 0};
+    if (write.value) reply.rows.back().version = {mode_.era, index.value(), first_origin_};
   }
   if (changed) revision_ = Next(revision_);
   reply.revision = revision_;
@@ -158,7 +159,7 @@ bool ReferenceModel::StoreWrites(Index index, const Txn& txn, const ModelTxn& do
     if (row) sizes[key] = row->value.size();
   }
   if (!size_.Admits(sizes)) return false;
-  if (done.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), 0});
+  if (done.deletes_range) late_->OnRangeDeleted({mode_.era, index.value(), first_origin_});
   const bool is_plain = submitter_ && IsPlainTxn(txn);
   const auto puts = [&txn](const std::string& key) {
     return std::ranges::any_of(txn.then, [&](const TxnOp& op) {
@@ -182,8 +183,8 @@ bool ReferenceModel::StoreWrites(Index index, const Txn& txn, const ModelTxn& do
 KvReply ReferenceModel::ExecuteTransactions(Index index, std::string_view encoded) {
   TxnBatch batch;
   if (!DecodeTxnBatch(encoded, batch)) return Refuse(ReplyStatus::kMalformed);
-  TxnRules rules{batch.clock, Version{mode_.era, index.value(), 0}, sizes_, limits_.max_range_rows,
-                 limits_.max_range_bytes};
+  TxnRules rules{batch.clock, Version{mode_.era, index.value(), first_origin_}, sizes_,
+                 limits_.max_range_rows, limits_.max_range_bytes};
   std::vector<TxnResult> results;
   std::uint64_t max_bytes_returned = 0;
   for (const Txn& txn : batch.txns) {
@@ -203,7 +204,7 @@ KvReply ReferenceModel::ExecuteTransactions(Index index, std::string_view encode
     done.result.revision = revision_;
     results.push_back(std::move(done.result));
   }
-  origin_ = 0;
+  origin_ = first_origin_;
   return ReplyToBatch(results);
 }
 

@@ -110,6 +110,11 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
       break;
     }
     case EntryKind::kRestartHistory:
+      if (const std::string_view payload = entry.payload.bytes(); payload.size() == 9) {
+        const std::uint64_t tenths = Decoder(payload).U64() / 10'000;
+        const std::uint64_t turned = first_origin_ + 16'385 + tenths % 32'767;
+        origin_ = first_origin_ = static_cast<std::uint16_t>(16'384 + turned % 32'768);
+      }
       RestartHistoryAfter(history::Signed(revision_) + history::kRecoveryJump);
       break;
     case EntryKind::kOpenSession:

@@ -197,6 +197,7 @@ class ReferenceModel {
   KvLimits limits_;
   SizeLimits sizes_;                    // of the command that is being decided
   std::optional<Submitter> submitter_;  // likewise
+  std::uint16_t first_origin_ = 0;      // of each entry
   std::uint16_t origin_ = 0;            // of the version that the entry being applied writes now
   Index start_;
   Index applied_;

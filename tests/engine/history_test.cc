@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "engine/base/prf.h"
 #include "engine/history/changes.h"
@@ -63,6 +64,29 @@ TEST_F(History, ARestartEntrySkipsToItsTimeUnlessThatIsBehind) {
   EXPECT_EQ(Signed(bed_.machine.revision()), kTime + 2);
   bed_.ApplyAll({restart});
   EXPECT_EQ(Signed(bed_.machine.revision()), kTime + 2 + kRecoveryJump + 2);
+}
+
+TEST_F(History, OnlyARestartEntryOfVersion8RenewsTheVersions) {
+  const auto origin = [this] { return RunTxn(VersionOp{}).results.at(0).version.origin; };
+  for (const bool renews : {false, true, true}) {
+    const std::uint16_t before = origin();
+    bed_.ApplyAll({{Term(1), EntryKind::kRestartHistory, Payload(EncodeRestartTime(7, renews))}});
+    EXPECT_EQ(origin() != before, renews);
+    KvMeta decoded;
+    ASSERT_TRUE(DecodeMeta(EncodeMeta(bed_.machine.meta()), decoded));
+    EXPECT_EQ(decoded.strong_origin, origin());
+  }
+}
+
+TEST(OriginAfterRestore, DiffersFromTheFormerOneAndBetweenRestoresOfOneCopy) {
+  for (const int former : {0, 0x4000, 0x7777, 0xbfff}) {
+    std::set<int> used = {0, former};
+    for (std::uint64_t tenth = 0; tenth < 32'767; ++tenth) {
+      const int origin = OriginAfterRestore(static_cast<std::uint16_t>(former), tenth * 10'000);
+      ASSERT_TRUE(used.insert(origin).second);
+      ASSERT_TRUE(origin >= 0x4000 && origin < 0xc000);
+    }
+  }
 }
 
 TEST(RevisionTime, StaysShortForDecadesAndRisesForLongRevisionsToo) {
