@@ -51,7 +51,7 @@ groups:
           summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
           description: The node accepts no writes. Free space, or check the disk.
       - alert: QuorateAlarm
-        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable|former_cluster|fallback_active|fallback_filling|late_writes_owed|late_writes_listed|writes_may_be_missing"} == 1
+        expr: quorate_alarm{alarm!~"disk_low|disk_stalled|state_store_stalled|replica_stalled|certificate_expiring|certificate_expired|inodes_low|credentials_invalid|state_lost|log_damaged|state_unreadable|compaction_failing|unreplicated_writes|future_timestamps|member_change_blocked|cpu_starved|link_degraded|state_unrepairable|former_cluster|fallback_active|fallback_filling|late_writes_owed|late_writes_listed|writes_may_be_missing|contradicted|duplicate_node"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -93,6 +93,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports that old disks may have undone acknowledged writes"
           description: See An old copy in a running cluster in backups.md.
+      - alert: QuorateContradicted
+        expr: quorate_alarm{alarm="contradicted"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds committed writes that a leader has lost"
+          description: Keep the data directory of this node, and see After a contradiction in disaster-recovery.md.
+      - alert: QuorateDuplicateNode
+        expr: max_over_time(quorate_alarm{alarm="duplicate_node"}[1h]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has refused a second running copy of a member"
+          description: Stop the copy; the log event peer.connection_ended has its address. See Cluster identity in members.md.
       - alert: QuorateDiskAlmostFull
         expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
         for: 5m
@@ -272,7 +284,7 @@ groups:
         expr: quorate_alarm{alarm="former_cluster"} == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} hears from a member of the cluster that it was forced from"
+          summary: "{{ $labels.instance }} hears from a member of the cluster that it was forced or restored from"
           description: Both clusters can grant the same lock. Stop the old members; see disaster-recovery.md.
       - alert: QuorateFallbackActive
         expr: quorate_alarm{alarm="fallback_active"} == 1

@@ -545,6 +545,30 @@ tests:
               description: Delete nothing. quorate health names the namespace; follow disaster-recovery.md.
   - interval: 1m
     input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="contradicted"}', values: 0 0 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="contradicted"}', values: 0x40}
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="duplicate_node"}', values: 0 0 1 0x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="duplicate_node"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: QuorateContradicted, eval_time: 1m, exp_alerts: []}
+      - {alertname: QuorateDuplicateNode, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateContradicted
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: contradicted, severity: critical}
+            exp_annotations:
+              summary: bad holds committed writes that a leader has lost
+              description: Keep the data directory of this node, and see After a contradiction in disaster-recovery.md.
+      - alertname: QuorateDuplicateNode
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: duplicate_node, severity: warning}
+            exp_annotations:
+              summary: bad has refused a second running copy of a member
+              description: Stop the copy; the log event peer.connection_ended has its address. See Cluster identity in members.md.
+      - {alertname: QuorateAlarm, eval_time: 30m, exp_alerts: []}
+  - interval: 1m
+    input_series:
       - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="former_cluster"}', values: 0 1x40}
     alert_rule_test:
       - {alertname: QuorateFormerCluster, eval_time: 0m, exp_alerts: []}
@@ -553,7 +577,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: quorate, instance: bad, alarm: former_cluster, severity: critical}
             exp_annotations:
-              summary: bad hears from a member of the cluster that it was forced from
+              summary: bad hears from a member of the cluster that it was forced or restored from
               description: Both clusters can grant the same lock. Stop the old members; see disaster-recovery.md.
   - interval: 1m
     input_series:
