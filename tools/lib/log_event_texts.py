@@ -7,7 +7,7 @@ A node writes its log to standard error, one event per line. On a terminal the l
 object with `time` (UTC), `event` and the fields listed below:
 
 ```
-{"time":"2026-01-31T09:15:02.114Z","event":"namespace.leader","namespace":"default","leader":2,"term":7}
+{"time":"2026-01-31T09:15:02.114Z","event":"namespace.leader","namespace":"default","leader":2,"term":41873}
 ```
 
 Event names are stable; the wording of `why` is not. If a line would exceed 4 KiB, each text in it is truncated to 100
@@ -48,18 +48,30 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.ended': ('The shutdown is complete. The exit code is 0. With `why`, the disk hung and the node did not wait for it.', ''),
         'node.restarts': (
             'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
-            'damage](../operate/repair.md#when-a-bad-read-counts-as-damage). It closes its connections and starts again in the same '
-            'process.',
-            'See [I/O errors](../operate/disk-faults.md#io-errors).'),
+            'damage](../operate/repair.md#when-a-bad-read-counts-as-damage); or a peer has seen a greater boot number, from a '
+            'copy of this node or from a clock that was ahead. It closes its connections and starts again in the same process.',
+            'See [I/O errors](../operate/disk-faults.md#io-errors). For a later boot, check that no copy of this node is running.'),
+        'node.copied': (
+            'The birth time of `file` shows that the files of the data directory are copies. The node serves no clients and does not '
+            'count towards a majority until it has recovered.',
+            'If the alarm `old_disk` stays on, see [old copies](../operate/backups.md#an-old-copy-in-a-running-cluster). If the files '
+            'were only moved, delete `file` and restart.'),
         'node.old_disk': (
             'The data directory is an old copy: `peer` has heard of `writes` log writes of `boot`, and the directory lacks some. The node '
-            'does not count towards a majority until it has recovered.',
+            'serves no clients and does not count towards a majority until it has recovered.',
             'If the alarm `old_disk` stays on, see [old copies](../operate/backups.md#an-old-copy-in-a-running-cluster).'),
+        'node.contradicted': (
+            'The leader of `term` lacks what this node has committed up to index `commit`. The node keeps its data, and lists the '
+            'namespace in `DATA/CONTRADICTED`.',
+            'Keep the data directory, and see [after a contradiction](../operate/disaster-recovery.md#after-a-contradiction).'),
+        'node.contradictions_cleared': (
+            '`DATA/CONTRADICTED` was deleted. The alarm `contradicted` ends, and snapshots may replace those replicas.', ''),
         'node.stopped': (
-            'A fatal error stopped the node: corrupt data, a forked log or an old copy of the data directory (exit code 65), or '
-            'a failed disk operation (74).',
+            'A fatal error stopped the node: corrupt data, a forked log, an old copy that cannot recover or another running copy '
+            'of this node (exit code 65), or a failed disk operation (74).',
             'After 74, check the disk and restart. After 65, see [corruption](../operate/repair.md#corruption); for an old copy '
-            'or `origin-forked`, see [a forked log](../operate/forked-log.md).'),
+            'or `origin-forked`, see [a forked log](../operate/forked-log.md); for a running copy, see '
+            '[cluster identity](../operate/members.md#cluster-identity).'),
     },
     'Peers': {
         'peer.up': ('A link to the peer is established. `boot` is the number of the peer\'s boot.', ''),
@@ -87,6 +99,9 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
     },
     'Members and cluster': {
         'members.changed': ('The members or their peer addresses have changed. `members` lists them all, as `1=HOST:PORT,2=…`.', ''),
+        'members.address_differs': (
+            'The address that the cluster has `recorded` for a member is not the one in the `members` setting. The node tries both.',
+            'Correct the setting, or record the new address with `quorate members add`.'),
         'members.no_place': (
             'This node knows no address for a member, so it cannot connect to it.',
             'Add the member to the `members` setting and restart, or give its address with `CLUSTER.ADD`.'),
@@ -101,7 +116,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'each start.', ''),
         'node.restored': (
             'Every history has restarted after [a restore of all data directories](../operate/backups.md#copies-of-a-data-directory), '
-            'and the file `DATA/RESTORED` is removed.', ''),
+            'and the file `DATA/RESTORED` becomes `DATA/restores`.', ''),
         'alarm.raised': ('The node has raised this alarm for a namespace, or for the whole node (`*`). Each further namespace, peer or '
                          'file gets a line too, at most ten at a time; `suppressed` counts the rest.',
                          'Follow `next_step`. See [alarms](../operate/alarms.md).'),
@@ -258,8 +273,13 @@ The values of `why` in `peer.frame_rejected`:
 | `other-cluster`, `other-node` | The frame names another cluster, cluster ID, sender or receiver. | Compare the settings of both nodes. |
 | `other-protocol` | The peer speaks an unknown peer protocol, or one without the cluster's ID. | See [upgrades](../operate/upgrades.md). |
 | `older-incarnation` | The peer runs on a data directory that was replaced. | Stop that process. |
-| `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy and replace the member. |
+| `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy. |
 | `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
+| `other-restore` | One of the two nodes was started with `RESTORED`, and the other was not. | Mark all nodes of a restored cluster, \
+and no others. |
+| `second-copy` | Another boot of the peer is connected, and still answers. | If it repeats, stop the copy. |
+| `later-boot` | The peer has accepted a later boot of this node. This node restarts with a greater boot number, or exits if that boot \
+is still running. | Stop the copy, if there is one. |
 | `own-past` | The peer has seen a later boot or write of this node, so this node runs on an old copy, or the peer belongs to another \
 cluster. See [cluster identity](../operate/members.md#cluster-identity). | After a stop, see [a forked log](../operate/forked-log.md). |
 '''
