@@ -5,10 +5,7 @@ usage: late_writes_test.py QUORATE QUORATE_NODE
 """
 import hashlib
 import json
-import os
 import pathlib
-import shutil
-import signal
 import subprocess
 import sys
 import unittest
@@ -16,6 +13,7 @@ import unittest
 import redis
 
 import admin_api
+import old_copy
 from common import memory_directory, wait_until
 from grpc_client import GrpcCluster, failure
 from grpc_main import main
@@ -189,17 +187,12 @@ class LateWritesTest(unittest.TestCase):
         self.partition(3)
         self.switch_without_3()
         self.wait_for_events(1, 'late.owed')
-        process = self.cluster.processes[3]
-        process.send_signal(signal.SIGSTOP)
-        os.waitpid(process.pid, os.WUNTRACED)
-        shutil.copytree(self.cluster.data(3), self.directory / 'copy')
-        process.send_signal(signal.SIGCONT)
+        old_copy.snapshot(self.cluster, 3, self.cluster.directory / 'copy')
         self.partition()
         self.wait_for_events(1, 'late.settled')
         self.partition(3)
         self.cluster.kill(3)
-        shutil.rmtree(self.cluster.data(3))
-        (self.directory / 'copy').rename(self.cluster.data(3))
+        old_copy.restore(self.cluster)
         self.cluster.start(NODE, 3)
         self.client(3, 'carts').retry('SET', 'after', 'restore')
         self.partition()

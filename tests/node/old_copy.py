@@ -1,14 +1,29 @@
-"""Node 3 returns from an old copy of its disk, for the fixtures and the upgrade test. It needs cluster version 7."""
+"""Old copies of a node's disk. A recovery from one needs cluster version 7."""
+import os
 import shutil
+import signal
 
 from admin_api import alarms
 from common import wait_until
 
 
+def snapshot(cluster, node, target):
+    """Like a snapshot of the volume, it leaves no trace: log/birth keeps its inode. A running node is suspended meanwhile."""
+    def copy(source, destination):
+        (os.link if source.endswith('/log/birth') else shutil.copy2)(source, destination)
+
+    if process := cluster.processes.get(node):
+        process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+    shutil.copytree(cluster.data(node), target, copy_function=copy)
+    if process:
+        process.send_signal(signal.SIGCONT)
+
+
 def save(cluster, program):
-    """Copies node 3's directory, and restarts the node. Returns when node 2 knows of the later boot."""
+    """Takes a snapshot of node 3, and restarts the node. Returns when node 2 knows of the later boot."""
     cluster.stop(3)
-    shutil.copytree(cluster.data(3), cluster.directory / 'copy')
+    snapshot(cluster, 3, cluster.directory / 'copy')
     met = len(cluster.events(2, 'peer.up'))
     cluster.start(program, 3)
     wait_until(lambda: any(event['peer'] == 3 for event in cluster.events(2, 'peer.up')[met:]), 'node 2 has met the later boot')

@@ -5,85 +5,22 @@ usage: old_disk_test.py QUORATE QUORATE_NODE
 """
 import contextlib
 import os
-import pathlib
 import shutil
-import signal
-import subprocess
-import sys
-import tarfile
 import time
 import unittest
-import urllib.request
 
 import common
-from admin_api import alarms, metrics, move_leader
+from admin_api import alarms, move_leader
 from common import wait_until
 from local_cluster import Cluster
+from old_disk_case import ACKNOWLEDGED, NODE, PORT, ClusterCase
 
-QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
-PORT = 16040  # the fixture holds its members' addresses
-ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
-
-
-class ClusterCase(unittest.TestCase):
-    settings: dict[str, int] = {}
-
-    def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(common.memory_directory()))
-        self.cluster = self.enterContext(Cluster(self.folder, PORT, allow_faults=True, balance_leaders=False, **self.settings))
-        self.cluster.create(NODE)
-        self.cluster.wait_for_latest_version()
-        self.run_on(1, 'SET', 'first', 1)
-
-    def run_on(self, node, *words):
-        with self.cluster.client(node) as client:
-            return client.retry(*words)
-
-    def unpack(self, fixture):
-        self.cluster.kill()
-        for node in self.cluster.ids:
-            shutil.rmtree(self.cluster.data(node))
-        with tarfile.open(FIXTURES / fixture) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.folder)
-
-    def quorate(self, *words):
-        places = ','.join(map(self.cluster.place, self.cluster.ids))
-        return subprocess.run([QUORATE, *map(str, words), '--at', places], text=True, capture_output=True, check=False)
-
-    def has_alarm(self, node, name):
-        with urllib.request.urlopen(f'http://127.0.0.1:{PORT + 20 + node}/metrics', timeout=30) as page:
-            return f'quorate_alarm{{alarm="{name}"}} 1' in page.read().decode()
-
-    def heard(self, peer, node):
-        """The watermark of `node` in the file of `peer`."""
-        with contextlib.suppress(FileNotFoundError):
-            for words in map(str.split, (self.cluster.data(peer) / 'lives').read_text().splitlines()):
-                if words[:2] == ['heard', str(node)]:
-                    return int(words[2]), int(words[3])
-        return 0, 0
-
-    def snapshot(self, node):
-        process = self.cluster.processes[node]
-        process.send_signal(signal.SIGSTOP)
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-        shutil.copytree(self.cluster.data(node), self.folder / f'copy{node}')
-        process.send_signal(signal.SIGCONT)
-
-    def write_until_heard(self, peer, node):
-        """The first two counts may be from before the call."""
-        for _ in range(3):
-            before = self.heard(peer, node)
-            wait_until(lambda: self.run_on(node, 'INCR', 'filler') and self.heard(peer, node) > before, f'node {peer} has stored a count')
-
-    def restore(self, *nodes):
-        for node in nodes:
-            shutil.rmtree(self.cluster.data(node))
-            shutil.move(self.folder / f'copy{node}', self.cluster.data(node))
+PARTITIONS = {'allow_faults': True, 'balance_leaders': False}
 
 
 class OldDiskTest(ClusterCase):
+    settings = PARTITIONS
+
     def write_without_node_2(self):
         with self.cluster.client(1) as one, self.cluster.client(3) as three:
             for client in (one, three):
@@ -205,7 +142,7 @@ class OldDiskTest(ClusterCase):
         self.assertTrue(any(self.has_alarm(node, 'writes_may_be_missing') for node in self.cluster.ids))
         self.assertIn('writes_may_be_missing', self.quorate('health').stdout)
 
-    def test_a_peer_that_notices_too_late_raises_the_alarm_and_rejoins(self):
+    def test_a_peer_that_notices_too_late_keeps_its_data_and_can_be_replaced(self):
         self.run_on(1, 'CLUSTER.CUT', 2)
         self.run_on(3, 'CLUSTER.CUT', 2)
         self.run_on(3, 'SET', 'kept', 1)
@@ -219,12 +156,17 @@ class OldDiskTest(ClusterCase):
         self.cluster.start(NODE, 3)
         self.run_on(2, 'SET', 'new', 1)
         self.run_on(2, 'NS.CREATE', 'new', 'strong')
+        self.run_on(2, 'SET', 'new', 1, namespace='new')
         self.run_on(1, 'CLUSTER.CUT')
         wait_until(lambda: self.has_alarm(3, 'writes_may_be_missing'), 'node 3 raises the alarm')
-        self.run_on(1, 'SET', 'last', 1)
-        wait_until(lambda: self.quorate('health', '--safe-to-stop', 2).returncode == 0, 'node 1 has rejoined')
-        seen = [(self.run_on(node, 'MGET', 'kept', 'lost', 'new', 'last'), self.run_on(node, 'NS.LIST')) for node in self.cluster.ids]
-        self.assertEqual(seen, [seen[0]] * 3)
+        wait_until(lambda: self.has_alarm(1, 'contradicted'), 'node 1 raises the alarm')
+        self.cluster.stop(1)
+        self.assertEqual(self.salvaged_rows('default', 1).keys() - {'filler'}, {'first', 'kept', 'lost', 'lost too'})
+        self.cluster.ids = [2, 3]
+        self.change_members('replace', '--lost', 1, new=4)
+        for node in self.cluster.ids:
+            self.assertEqual(self.run_on(node, 'MGET', 'kept', 'lost', 'new'), [b'1', None, b'1'])
+            self.assertEqual([fields[fields.index(b'name') + 1] for fields in self.run_on(node, 'NS.LIST')], [b'default', b'new'])
 
     def test_salvage_when_the_third_node_is_dead_for_good(self):
         self.lose_the_leader_and_restore_node_3()
@@ -237,17 +179,6 @@ class OldDiskTest(ClusterCase):
         self.assertIn('only these members had received: 1 3', done.stdout)
         self.cluster.start(NODE, 2)
         self.assertEqual(self.run_on(2, 'INCR', 'first'), 2)
-
-    def test_a_copy_yields_to_its_running_original(self):
-        self.snapshot(1)
-        self.cluster.stop(1)
-        self.cluster.start(NODE, 1)
-        for peer in (2, 3):
-            self.write_until_heard(peer, 1)
-        elsewhere = {f'{kind}_listen': f'127.0.0.1:{PORT + 30 + at}' for at, kind in enumerate(('client', 'admin', 'peer'))}
-        done = self.cluster.run(NODE, 'run', *self.cluster.arguments(1, data='copy1', **elsewhere))
-        self.assertEqual(done.returncode, 65, done.stderr)
-        self.run_on(1, 'SET', 'last', 1)
 
     def test_kills_are_not_taken_for_old_disks(self):
         writers = [common.Writer(f'w{node}', [self.cluster.place(node)]) for node in self.cluster.ids]
@@ -264,7 +195,7 @@ class OldDiskTest(ClusterCase):
 
 class EventualTest(ClusterCase):
     """Node 3 accepts eventual writes on its old disk before it meets a peer."""
-    settings = {'snapshot_every': 20, 'log_keep': 2, 'log_budget_mb': 1}
+    settings = {**PARTITIONS, 'snapshot_every': 20, 'log_keep': 2, 'log_budget_mb': 1}
 
     def setUp(self) -> None:
         super().setUp()
@@ -309,33 +240,34 @@ class EventualTest(ClusterCase):
         lasting = {'old_disk', 'writes_may_be_missing'}
         for node in self.cluster.ids:
             wait_until(lambda: alarms(self.cluster, node) <= lasting, f'the other alarms of node {node} have cleared')
-            # The Raft log of the strong namespace may have split too, and a snapshot then replaces a state.
-            raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised') if event['namespace'] != 'default'}
+            raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
             self.assertEqual(raised & {'origin_forked', 'replica_diverged'}, set(), f'node {node}')
 
     def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_compact(self) -> None:
-        self.compact_without_node_2(forgotten_term=0)
+        self.compact_without_node_2(forgotten_elections=0)
         self.partition()
         self.expect_convergence()
 
     def test_that_peer_also_has_the_latest_term(self) -> None:
         """It then wins the election after the partition, and contradicts what the others have committed."""
-        self.compact_without_node_2(forgotten_term=50_000)  # more than three elections can skip
+        self.compact_without_node_2(forgotten_elections=3)
         self.partition(3)
-        wait_until(lambda: any(event['alarm'] == 'writes_may_be_missing' and event['namespace'] == 'carts'
-                               for event in self.cluster.events(1, 'alarm.raised')), 'node 2 has contradicted node 1')
+        wait_until(lambda: any(event['namespace'] == 'carts' for event in self.cluster.events(1, 'node.contradicted')),
+                   'node 2 has contradicted node 1')
         self.partition()
-        self.expect_convergence()
+        wait_until(lambda: self.has_alarm(1, 'contradicted'), 'node 1 raises the alarm')
+        self.cluster.kill()
+        self.assertEqual(self.salvaged_rows('carts', 1, 2, 3), self.expected)
 
     def partition(self, *nodes: int) -> None:
         for node in (1, 2):
             self.run_on(node, 'CLUSTER.CUT', *nodes)
 
-    def compact_without_node_2(self, forgotten_term: int) -> None:
+    def compact_without_node_2(self, forgotten_elections: int) -> None:
         move_leader(self.cluster, 'carts', 2)
         self.run_on(1, 'CLUSTER.CUT', 2, 3)
         self.snapshot(3)
-        while metrics(self.cluster, 3)['namespace_term{namespace="carts"}'] < forgotten_term:
+        for _ in range(forgotten_elections):
             self.cluster.kill(2)
             self.cluster.start(NODE, 2)
             self.run_on(2, 'CLUSTER.CUT', 1)
@@ -346,6 +278,7 @@ class EventualTest(ClusterCase):
         self.restore(3)
         self.run_on(1, 'CLUSTER.CUT', 2)
         self.cluster.start(NODE, 3)
+        move_leader(self.cluster, 'carts', 1)
         self.write(3, 'new', 20, 'quorum')
         with self.cluster.client(3, 'carts') as client:
             for _ in range(100):
@@ -376,9 +309,9 @@ class EventualTest(ClusterCase):
         self.wait_for_rows()
         self.assertEqual(listed(), sorted(late.items()))
 
-    def test_a_copy_of_a_stopped_node(self) -> None:
+    def test_a_snapshot_of_a_stopped_node(self) -> None:
         self.cluster.stop(3)
-        subprocess.run(['cp', '-a', self.cluster.data(3), self.folder / 'copy3'], check=True)
+        self.snapshot(3)
         self.cluster.start(NODE, 3)
         self.write(3, 'forgotten', 20, 'all')
         self.restore_alone()

@@ -14,6 +14,7 @@ import tarfile
 import tempfile
 import unittest
 
+import old_copy
 from common import wait_until
 from local_cluster import Cluster
 
@@ -248,7 +249,7 @@ class SurvivorsTest(unittest.TestCase):
         cluster = self.cluster
         cluster.wait_for_latest_version()
         cluster.kill()
-        shutil.copytree(cluster.data(1), cluster.directory / 'copy')
+        old_copy.snapshot(cluster, 1, cluster.directory / 'copy')
         for data in ('node1', 'copy'):
             cluster.settings['data'] = data
             cluster.start(NODE, 1)

@@ -131,7 +131,7 @@ class ServiceTest(unittest.TestCase):
                                   ('map/MANIFEST-*', None, 'MANIFEST'), ('map/CURRENT', None, 'CURRENT')]:
             with self.subTest(name=name, size=size):
                 shutil.rmtree(copy, ignore_errors=True)
-                shutil.copytree(self.folder / 'data1', copy)
+                shutil.copytree(self.folder / 'data1', copy, ignore=shutil.ignore_patterns('birth'))
                 for file in copy.glob(name):
                     os.truncate(file, size) if size else file.unlink()
                 before = sorted(copy.glob('map/*'))

@@ -328,7 +328,7 @@ class UpgradeTest(unittest.TestCase):
         for node in self.cluster.ids:
             self.cluster.stop(node)
             self.assertEqual(self.cluster.run(NEW, 'check', f'node{node}').returncode, 0)
-            for event in ('namespace.mismatch', 'namespace.diverged'):
+            for event in ('namespace.mismatch', 'namespace.diverged', 'node.copied', 'node.old_disk', 'node.contradicted'):
                 self.assertEqual(self.cluster.events(node, event), [])
         print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
 
@@ -558,6 +558,8 @@ class RollbackTest(unittest.TestCase):
                 if program is NEW and node == 3:
                     time.sleep(5)  # without the setting, the version would rise in this time
                     self.assertEqual(cluster_version(cluster, node), OLD_VERSION)
+        for node, event in itertools.product(cluster.ids, ('node.copied', 'node.old_disk')):
+            self.assertEqual(cluster.events(node, event), [])
 
 
 if __name__ == '__main__':
