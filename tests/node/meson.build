@@ -59,6 +59,7 @@ python_tests = {
   'damage_test': [quorate_node],
   'deployment_test': [quorate, quorate_node],
   'descriptors_test': [quorate_node],
+  'disk_copies_test': [quorate, quorate_node, mock_clock],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'gray_disk_test': [quorate, quorate_node, hung_disk],
   'health_test': [quorate, quorate_node],
@@ -93,6 +94,7 @@ python_tests = {
   'service_test': [quorate, quorate_node],
   'shared_faults_test': [quorate, quorate_node, hung_disk],
   'stalled_node_test': [quorate_node, stalled_recv],
+  'start_wait_test': [quorate, quorate_node],
   'transactions_test': [quorate_node],
   'wait_test': [quorate],
   'watch_test': [quorate, quorate_node],
@@ -115,11 +117,17 @@ members_of_suites = {
   ],
   'tsan': ['backup_test', 'cold_reads_test', 'grpc_access_test', 'hung_disk_test', 'names_test', 'protocols_test', 'scripts_cluster_test', 'scrub_test'],
 }
-# These mostly repeat what the simulator checks, or move much data. The gate runs the named case, and the full tier all of them.
+# These mostly repeat what the simulator checks, or move much data. The gate runs the named cases, and the full tier all of them.
 one_case = {
   'absent_member_test': 'AbsentMemberTest.test_lost_writes_are_listed_after_a_snapshot',
   'availability_test': 'AvailabilityTest.test_a_removal_that_needs_a_dead_member_is_refused',
   'clocks_and_settings_test': 'Cluster.test_wrong_wall_clocks_raise_an_alarm_and_change_no_ttl',
+  'disk_copies_test': [
+    'ContradictionTest.test_the_last_holder_keeps_the_writes_and_the_alarm',
+    'CopiedFilesTest.test_a_copy_waits_for_the_only_member_with_the_writes',
+    'DrillTest.test_a_drill_beside_production',
+    'StoredFilesTest',
+  ],
   'history_spans_test': 'SpansTest.test_the_stored_data_directory',
   'etcd_size_test': 'LargeValuesTest.test_large_json_transactions',
   'gray_disk_test': 'GrayDiskTest.test_a_leader_with_slow_syncs_hands_over',
@@ -138,6 +146,11 @@ one_case = {
   'repair_test': 'RepairTest.test_a_deleted_store_raises_the_alarm_until_it_is_rebuilt',
   'scripts_cluster_test': 'ScriptsTest.test_scripts_are_atomic_and_run_once_through_a_leader_kill',
   'shared_faults_test': 'SharedFaultsTest.test_slow_disks_on_all_nodes_keep_the_leaders',
+  'start_wait_test': [
+    'StartWaitTest.test_eventual_writes_do_not_wait',
+    'StartWaitTest.test_no_ordinary_change_of_the_directory_is_taken_for_a_copy',
+    'StartWaitTest.test_the_wait_ends_once_all_nodes_are_back',
+  ],
   'transactions_test': 'TransactionsTest.test_killing_the_leader_loses_and_repeats_no_transaction',
 }
 
