@@ -22,13 +22,16 @@ RUNBOOKS = {
         'Getting deleted keys back': 'operator_test.py:a_deleted_key copy_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore restore_test.py:giving_up',
         'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
-        'An old copy in a running cluster': 'old_disk_test.py',
+        'An old copy in a running cluster': 'old_disk_test.py disk_copies_test.py start_wait_test.py',
+        'Rehearse a restore beside production': 'runbooks_test.py:rehearse_a_restore disk_copies_test.py:a_drill',
+        'Move a node or a cluster to new disks': 'runbooks_test.py:move_to_new_disks disk_copies_test.py:deleting_the_birth_file',
     },
     'clocks.md': {
         'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',
         'A node that refuses eventual writes': 'runbooks_test.py:a_node_that_refuses_eventual_writes',
     },
     'disaster-recovery.md': {
+        'After a contradiction': 'runbooks_test.py:after_a_contradiction disk_copies_test.py:the_last_holder',
         'Forcing a new cluster': 'runbooks_test.py:copy_a_directory runbooks_test.py:compare_survivors',
         'Starting from a backup file': 'runbooks_test.py:start_from_a_backup_file',
         'Every replica has lost its state': 'rebuild_test.py:the_same_key_of_compacted_logs rebuild_test.py:an_unrepairable',
@@ -108,7 +111,7 @@ RUNBOOKS = {
     },
 }
 # Pages and sections that have no steps of their own to follow.
-REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md']
+REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md', 'promises.md']
 REFERENCE_SECTIONS = {
     'alarms.md': ['Alarms and exit codes', 'Exit codes'],
     'backups.md': ['What a backup holds'],
@@ -126,7 +129,7 @@ REFERENCE_SECTIONS = {
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Users, certificates and passwords', 'Authentication and TLS', 'Trust anchors'],
     'upgrades.md': ['Nodes of earlier releases', 'Data of earlier releases', 'Long revisions of 0.3.0',
-                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6', 'Version 7'],
+                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6', 'Version 7', 'Version 8'],
 }
 
 

@@ -5,6 +5,7 @@ runbook_index_test.py lists the test of each runbook.
 
 usage: runbooks_test.py QUORATE QUORATE_NODE MOCK_CLOCK
 """
+import contextlib
 import json
 import os
 import pathlib
@@ -19,7 +20,8 @@ import tempfile
 import unittest
 from unittest import mock
 
-from admin_api import get, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
+import old_copy
+from admin_api import alarms, get, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
 from common import wait_until
 from local_cluster import Cluster
 
@@ -33,7 +35,7 @@ ROWS = {f'key{number}': str(number).ljust(1000, '.') for number in range(200)}
 def documented(page, start):
     """The first command on the page, in a block or in backticks, that starts so."""
     text = (DOCS / page).read_text(encoding='utf-8').replace('\\\n', '')
-    found = re.search(rf'(?:^|`)({re.escape(start)}[^`#\n]*)', text, re.MULTILINE)
+    found = re.search(rf'(?:^ *|`)({re.escape(start)}[^`#\n]*)', text, re.MULTILINE)
     assert found, f'{page} has no command that starts with "{start}"'
     return found[1].strip()
 
@@ -111,6 +113,25 @@ class Runbook(unittest.TestCase):
 
         wait_until(lambda: listed() == set(map(peer, nodes)), f'the members are {nodes}')
 
+    @contextlib.contextmanager
+    def running(self, command):
+        with subprocess.Popen([NODE, *command.split()[1:]], cwd=self.directory, stderr=subprocess.DEVNULL) as process:
+            try:
+                yield
+            finally:
+                process.terminate()
+
+    def repeat(self, command):
+        """Until the command of `quorate` succeeds."""
+        wait_until(lambda: subprocess.run([QUORATE, *command.split()[1:]], capture_output=True, check=False).returncode == 0, command)
+
+    def back_up_temporary_cluster(self, page):
+        with self.running(documented(page, 'quorate-node run').removesuffix('&')), mock.patch.dict(os.environ):
+            for name in documented(page, 'unset').split()[1:]:
+                os.environ.pop(name, None)
+            self.repeat(documented(page, 'quorate health --at'))
+            self.shell(documented(page, 'quorate backup '))
+
     def alarm(self, node, name):
         return metrics(self.cluster, node)[f'alarm{{alarm="{name}"}}'] == 1
 
@@ -171,17 +192,12 @@ class ForkedLogTest(Runbook):
         cluster.start(NODE, 3)
         self.send(3, 'KV.PUT', 'both', 'common', 'W', 'all')
         self.send(1, 'CLUSTER.CUT', 2, 3)
-        process = cluster.processes[3]
-        process.send_signal(signal.SIGSTOP)  # below version 7, peers refuse a copy of an earlier boot
-        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-        shutil.copytree(cluster.data(3), self.directory / 'copy')
-        process.send_signal(signal.SIGCONT)
+        old_copy.snapshot(cluster, 3, self.directory / 'copy')  # below version 7, peers refuse a copy of an earlier boot
         for key in ('forgotten', 'both'):
             self.send(3, 'KV.PUT', key, 'old', 'W', 'quorum')
         self.send(2, 'CLUSTER.CUT', 1, 3)
         cluster.kill(3)
-        shutil.rmtree(cluster.data(3))
-        (self.directory / 'copy').rename(cluster.data(3))
+        old_copy.restore(cluster)
         self.send(1, 'CLUSTER.CUT', 2)
         cluster.start(NODE, 3)
         for key in ('replicated', 'both'):
@@ -214,16 +230,7 @@ class ForkedLogTest(Runbook):
         cluster.data(3).rename(self.directory / 'DATA3')
 
         self.assertIn(command('possibly some writes'), self.shell(command('quorate-node alone')))
-        run = [NODE, *command('quorate-node run').split()[1:-1]]
-        with subprocess.Popen(run, cwd=self.directory, stderr=subprocess.DEVNULL) as rescue, mock.patch.dict(os.environ):
-            for name in command('unset').split()[1:]:
-                os.environ.pop(name, None)
-            try:
-                probe = [QUORATE, *command('quorate health --at').split()[1:]]
-                wait_until(lambda: subprocess.run(probe, capture_output=True, check=False).returncode == 0, 'the temporary node is ready')
-                self.shell(command('quorate backup'))
-            finally:
-                rescue.terminate()
+        self.back_up_temporary_cluster('forked-log.md')
 
         wait_until_ready(cluster, 1, 2)
         application = self.enterContext(cluster.client(2))
@@ -242,6 +249,127 @@ class ForkedLogTest(Runbook):
                                  [b'old', b'new', b'new', b'new', None])
                 self.assertGreater(client.retry('TTL', 'alone'), 0)
             wait_until(lambda: not self.alarm(node, 'origin_forked'), f'the alarm of node {node} clears')
+
+
+class CopiesTest(Runbook):
+    def send(self, node, *words, namespace='orders'):
+        with self.cluster.client(node, namespace) as client:
+            return client.retry(*words)
+
+    def setUp(self):
+        super().setUp()
+        self.create()
+        self.cluster.wait_for_latest_version()
+        self.send(1, 'NS.CREATE', 'orders', 'strong', namespace=None)
+        self.send(1, 'NS.HISTORY', 'orders', 'ON')
+        self.send(1, 'SET', 'first', 1)
+
+    def wait_until_safe(self, command):
+        self.repeat(f'{command} --at {",".join(map(self.cluster.place, self.cluster.ids))}')
+
+    def assert_no_alarm_of_a_copy(self):
+        unwanted = {'node.copied', 'old_disk', 'writes_may_be_missing', 'duplicate_node'}
+        for node in self.cluster.ids:
+            logged = {event.get('alarm', event['event']) for event in self.cluster.events(node)}
+            self.assertEqual((logged | alarms(self.cluster, node)) & unwanted, set())
+
+    def test_rehearse_a_restore(self):
+        cluster = self.cluster
+        drill = self.new_cluster(self.directory / 'unused', PORT + 40)
+        places = {f'test{node}:{port}': f'127.0.0.1:{drill.port + offset + node}'
+                  for node in drill.ids for port, offset in ((7001, 0), (7100, 10), (7002, 20))}
+
+        def command(start, node=None):
+            text = documented('backups.md', start)
+            if node:
+                text = re.sub(r'(DRILL|-listen test)1', rf'\g<1>{node}', text).replace('/etc/quorate/node.json', f'node{node}.json')
+            return re.sub(r'test\d:\d+', lambda found: places[found[0]], text)
+
+        copy = command('systemctl stop').split(' && ')[1]
+        for node in cluster.ids:
+            cluster.stop(node)
+            self.shell(copy, {'/var/lib/quorate': f'node{node}', 'BACKUP': f'DRILL{node}'})
+            cluster.start(NODE, node)
+            wait_until_ready(cluster, node)
+            self.shell(command('touch DRILL', node))
+        self.send(1, 'SET', 'production', 1)
+        with contextlib.ExitStack() as nodes:
+            for node in drill.ids:
+                nodes.enter_context(self.running(command('quorate-node run', node)))
+            self.repeat(command('quorate health --at'))
+            with drill.client(2, 'carts') as carts, drill.client(3, 'orders') as orders:
+                self.assertLessEqual(ROWS.items(), carts.rows().items())
+                orders.retry('SET', 'drill', 1)
+                self.assertEqual(orders.rows().keys(), {'first', 'drill'})
+            self.assert_serve(1, 2, 3)
+        self.assertEqual(self.send(3, 'MGET', 'production', 'drill'), [b'1', None])
+        self.assert_no_alarm_of_a_copy()
+
+    def move(self, node):
+        """Of a stopped node."""
+        self.shell(documented('backups.md', 'cp -a /var/lib/quorate/.'), {'/var/lib/quorate': f'node{node}'})
+        self.assertEqual(self.cluster.run(NODE, 'run', *self.cluster.arguments(node)).returncode, 78)
+        shutil.rmtree(self.cluster.data(node))
+        (self.directory / 'NEW').rename(self.cluster.data(node))
+
+    def test_move_to_new_disks(self):
+        cluster = self.cluster
+
+        def revisions():
+            with cluster.client(1, 'orders') as client:
+                client.retry('SET', 'last', 1)
+                status = client.fields('NS.HISTORY', 'orders')
+            return status['compacted_revision'], status['revision']
+
+        compacted, revision = revisions()
+        for node in cluster.ids:
+            self.wait_until_safe(documented('backups.md', 'quorate health --safe-to-stop NODE').replace('NODE', str(node)))
+            cluster.stop(node)
+            self.move(node)
+            cluster.start(NODE, node)
+            self.assert_serve(node)
+        for node in cluster.ids:
+            cluster.stop(node)
+            self.move(node)
+        cluster.start(NODE, 1, 2, 3)
+        self.assert_serve(1, 2, 3)
+        self.assertEqual(revisions(), (compacted, revision + 1))
+        self.assert_no_alarm_of_a_copy()
+
+    def test_after_a_contradiction(self):
+        def command(start):
+            return documented('disaster-recovery.md', start)
+
+        cluster = self.cluster
+        self.assertEqual(self.send(2, 'GET', 'first'), b'1')
+        cluster.stop(2)
+        old_copy.snapshot(cluster, 3, self.directory / 'copy')
+        self.send(1, 'MSET', 'lost', 1, 'both', 'lost')
+        for node in (1, 3):
+            cluster.stop(node)
+        old_copy.restore(cluster)
+        cluster.start(NODE, 2, 3)
+        self.send(2, 'SET', 'both', 'later')
+        cluster.start(NODE, 1)
+        wait_until(lambda: f'node 1 has the alarm contradicted ({command("this replica refuses")}' in self.shell('quorate health || true'),
+                   'node 1 raises the alarm')
+
+        self.wait_until_safe(command('quorate health --safe-to-stop'))
+        cluster.stop(1)
+        cluster.data(1).rename(self.directory / 'KEPT')
+        self.shell(command('quorate-node alone KEPT'))
+        self.back_up_temporary_cluster('disaster-recovery.md')
+        for start in ('quorate restore kept', 'quorate copy', 'quorate ns drop orders'):
+            self.shell(command(start))
+        self.join(4)
+        self.shell(command('quorate members replace'), {'db4:7100': peer(4)})
+        for node in (2, 3):
+            if self.alarm(node, 'contradicted'):  # node 1 has won an election
+                self.shell(command('rm /var'), {'/var/lib/quorate': f'node{node}'})
+        wait_until(lambda: not any(self.alarm(node, 'contradicted') for node in (2, 3, 4)), 'the alarm clears')
+        cluster.stop(2)
+        self.assert_serve(3, 4)
+        self.assertEqual(self.send(4, 'MGET', 'first', 'lost', 'both'), [b'1', b'1', b'later'])
 
 
 class StorageTest(Runbook):
@@ -329,7 +457,7 @@ class StorageTest(Runbook):
         self.assertIn('quorate restore', self.found_anew('quorate-node alone OLD', {'OLD-DIRECTORY': 'monday.backup'}, code=78))
         self.assertIn('quorate backup --verify', self.shell('quorate-node check monday.backup', code=78))
         self.found_anew('quorate-node init')
-        self.shell(documented('disaster-recovery.md', 'quorate restore'), {'db1:7001': self.cluster.place(1)})
+        self.shell(documented('disaster-recovery.md', 'quorate restore monday'), {'db1:7001': self.cluster.place(1)})
         self.assert_serve(1)
 
     def test_compare_survivors_and_salvage_them_together(self):
