@@ -185,7 +185,7 @@ constexpr CheckRow kCheckRows[] = {
      "a restored node ended its recovery too early or too late"},
     {Check::kRecoveryEnds, "OLD-6", "after healing, every member ends its recovery in time",
      "a node did not finish its recovery in time"},
-    {Check::kRecoveringNodeServesNothing, "OLD-7",
+    {Check::kRecoveringNodeServesNothing, "OLD-9",
      "a node that knows its disk to be old serves no read or write of a namespace until it has "
      "applied an entry that was created after the restore",
      "a recovering node served a client from its old state"},

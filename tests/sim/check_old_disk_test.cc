@@ -267,7 +267,7 @@ TEST(OldDiskChecks, ANodeThatKnowsOfItsOldDiskServesOnlyAfterANewEntry) {
     story.Ask(kRestored, query);
     const Input request = ClientRequests{{read}};
     story.Step(kRestored, &request);
-    EXPECT_VIOLATES(story, has_applied_new_entry ? "nothing" : "OLD-7");
+    EXPECT_VIOLATES(story, has_applied_new_entry ? "nothing" : "OLD-9");
   }
 }
 

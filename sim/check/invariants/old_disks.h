@@ -3,7 +3,7 @@
 // Model: a batch is labelled with its sender's durable writes, and a hello with the latest label that its sender has accepted from
 //   the receiver. A crash takes that memory back to when the node last stored DATA/lives, and so does a restore. A peer *can notice*
 //   an old disk if its hello names a write that the disk lacks. The watermarks in the frames play no part in this.
-// Reported ids: OLD-1, OLD-2, OLD-5 and OLD-7. The checks of votes, commits and reads report OLD-3 and OLD-4.
+// Reported ids: OLD-1, OLD-2, OLD-5 and OLD-9. The checks of votes, commits and reads report OLD-3 and OLD-4.
 #pragma once
 #include <map>
 #include <optional>
