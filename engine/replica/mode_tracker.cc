@@ -259,7 +259,7 @@ bool HasSealedSince(const Era& era, NodeId sender, const VersionVector& snapshot
 }
 
 // In one history, only a snapshot from before a seal lacks it. The sealed logs are deleted, so this state may be their last copy.
-bool LacksSealedEntries(const Incoming& incoming, const VersionVector& own) {
+bool SnapshotLacksSeal(const Incoming& incoming, const VersionVector& own) {
   if (incoming.phase != InstallPhase::kWaiting || own.sealed() == nullptr ||
       incoming.name.entry.index < own.seal())
     return false;
@@ -289,7 +289,7 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
     eras_.Start(context, *slot);
   }
-  if (LacksSealedEntries(incoming, slot->era.logs().have())) {
+  if (SnapshotLacksSeal(incoming, slot->era.logs().have())) {
     context.step.out.events.touched.push_back(group);
     return raft->OnContradiction(context.step);
   }
