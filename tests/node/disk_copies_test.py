@@ -230,7 +230,8 @@ class ClockTest(ClusterCase):
         self.copy_files(3)
         clock = self.folder / 'clock'
         clock.write_bytes(struct.pack('q', 86_400))
-        with mock.patch.dict(os.environ, LD_PRELOAD=str(MOCK_CLOCK), MOCK_CLOCK=str(clock)):
+        sanitizer = os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(MOCK_CLOCK), MOCK_CLOCK=str(clock), ASAN_OPTIONS=sanitizer):
             self.cluster.start(NODE, 3)
         self.write_until_heard(1, 3)
         self.acknowledge_writes(3)

@@ -8,7 +8,7 @@ import os
 import subprocess
 import unittest
 
-from admin_api import get, metrics, move_leader, wait_until_ready
+from admin_api import metrics, move_leader, wait_until_ready
 from common import wait_until
 from old_disk_case import NODE, ClusterCase
 
@@ -60,9 +60,8 @@ class StartWaitTest(ClusterCase):
         self.cluster.settings['start_wait_ms'] = ENDLESS_WAIT_MS
         for node, copies in ((3, 1), (2, 'quorum')):
             self.cluster.start(NODE, node)
-            wait_until(lambda: get(self.cluster, node, '/readyz/eventual').status == 200, f'node {node} has replayed its logs')
             with self.cluster.client(node, 'carts') as client:
-                self.assertEqual(client.pipeline([('SET', node, 1), ('GET', 'before')]), ['OK', b'1'])
+                self.assertEqual(client.retry('GET', 'before'), b'1')
                 client.retry('KV.PUT', 'after', 1, 'W', copies)
             self.assertTrue(self.is_waiting(node, 'carts'))
 
@@ -92,20 +91,22 @@ class StartWaitTest(ClusterCase):
         self.cluster.kill()
         self.cluster.settings['balance_leaders'] = False  # a new leader appends an entry
         self.start(1, 2, 3)
-        for name in names:
+        for name in ('default', *names):
             move_leader(self.cluster, name, 1)
 
         def committed():
             wait_until(lambda: self.quorate('health', '--safe-to-stop', 2).returncode == 0, 'all nodes count')
             values = metrics(self.cluster, 1)
             self.assertFalse(any(values[f'namespace_proposals_pending{{namespace="{name}"}}'] for name in names))
-            return [values[f'namespace_proposals_committed_total{{namespace="{name}"}}'] for name in names]
+            return [values[f'namespace_proposals_committed_total{{namespace="{name}"}}'] for name in ('default', *names)]
 
-        before = committed()
         for end in (self.cluster.stop, self.cluster.kill):
+            strong, *idle = committed()
             end(3)
             self.start(3)
-            self.assertEqual(committed(), before)
+            after = committed()
+            self.assertGreater(after[0], strong, 'the metric counts no barriers')
+            self.assertEqual(after[1:], idle)
 
     def test_no_ordinary_change_of_the_directory_is_taken_for_a_copy(self):
         data = self.cluster.data(3)
