@@ -85,6 +85,7 @@ NodeReport ParseNodeReport(const RespReply& reply) {
       report.connected.insert(HealthField(member, "node").integer);
   }
   for (const RespReply& group : HealthField(reply, "groups").parts) {
+    const RespReply* const waiting = group.Find("waiting");  // release 0.6.0 never waits
     report.replicas[HealthField(group, "id").integer] = {
         .name = HealthField(group, "name").text,
         .leader = HealthField(group, "leader").integer,
@@ -97,7 +98,7 @@ NodeReport ParseNodeReport(const RespReply& reply) {
         .voters = NodeIdsOf(HealthField(group, "voters")),
         .outgoing_voters = NodeIdsOf(HealthField(group, "outgoing_voters")),
         .snapshot_receivers = NodeIdsOf(HealthField(group, "snapshot_receivers")),
-        .is_waiting = HealthField(group, "waiting").integer != 0};
+        .is_waiting = waiting != nullptr && waiting->integer != 0};
   }
   return report;
 }
