@@ -235,7 +235,7 @@ class Template:
             self.written, self.past_revision = trial.written, trial.past_revision
             root = trial.cluster.directory
             self.files = {path.relative_to(root): (path.read_bytes().rstrip(b'\0'), path.stat().st_size)
-                          for path in root.glob('node?/**/*') if path.is_file()}
+                          for path in root.glob('node?/**/*') if path.is_file() and path.name != 'birth'}  # as in a move
             self.start_calls = trial.trace()()
 
     @staticmethod

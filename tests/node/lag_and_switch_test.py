@@ -46,6 +46,9 @@ class ReportsTest(unittest.TestCase):
         places = ','.join(map(self.cluster.place, self.cluster.processes))
         return subprocess.run([QUORATE, *words, '--at', places], text=True, capture_output=True, timeout=120, check=False)
 
+    def namespace_info(self):
+        return json.loads(self.quorate('ns', 'info', 'carts', '--json').stdout)
+
     def restart(self, node):
         self.cluster.stop(node)
         self.cluster.start(NODE, node)
@@ -82,7 +85,8 @@ class ReportsTest(unittest.TestCase):
             self.wait_for_missing(node, range(5000, 5003))  # a restarted node adds an empty entry
             at_least = time.monotonic() - written - CLOCK_ERROR
             wait_until(lambda: self.info_lag(node) > 0, 'the node knows the lag')
-            replicas = json.loads(self.quorate('ns', 'info', 'carts', '--json').stdout)['replicas']
+            wait_until(lambda: 'replicas' in self.namespace_info(), 'the wait after the start ends, and a leader reports')
+            replicas = self.namespace_info()['replicas']
             for lag in (self.info_lag(node), replicas['convergence_lag_ms'] / 1000, replicas['members'][2]['lag_ms'] / 1000,
                         metrics(self.cluster, node)['namespace_convergence_lag_seconds{namespace="carts"}']):
                 self.assertGreater(lag, at_least)
