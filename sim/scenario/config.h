@@ -67,6 +67,13 @@ struct ServiceConfig {
 
 inline constexpr Duration kDrawnStartWait{-1};  // in `Options::start_wait`, until a run is drawn
 
+// Release 0.6.0 had no wait and rarely skipped terms. Its recordings of programs include the terms that etcd's clients saw.
+inline void RunAtVersion7(Options& options) {
+  options.start_wait = {};
+  options.term_stride = 1;
+  options.max_cluster_version = kClusterVersion7;
+}
+
 struct ClusterConfig {
   std::int64_t nodes = 0;             // 1 … 9
   std::int64_t spares = 0;            // of these, the last ones; all others vote in the beginning

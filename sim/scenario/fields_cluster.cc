@@ -68,14 +68,21 @@ void AddTimingOptions(std::vector<Field>& fields) {
   AddOption(fields, "request_timeout", &Options::request_timeout,
             "Default time after which a node reports a request's outcome as unknown. At least "
             "twice the maximum election timeout.");
+  constexpr std::int64_t kVersion7 = -2;
   Add(fields, "cluster.options.start_wait",
-      PerRun{[](RunConfig& c, std::int64_t v) { c.cluster.options.start_wait = Duration{v}; },
-             [](const RunConfig& c) { return c.cluster.options.start_wait.ns; }},
+      PerRun{[](RunConfig& c, std::int64_t v) {
+               if (v == kVersion7) return RunAtVersion7(c.cluster.options);
+               c.cluster.options.start_wait = Duration{v};
+             },
+             [](const RunConfig& c) {
+               const Options& options = c.cluster.options;
+               return options.term_stride == 1 ? kVersion7 : options.start_wait.ns;
+             }},
       {Unit::kDuration, "\"drawn\"", 0, kHour},
       "Longest time for which a started node completes no majority. If drawn, it is 0 in a quarter "
-      "of the runs, and otherwise up to six maximum election timeouts. A resolved scenario without "
-      "this key has 0.")
-      .words = {{"drawn", kDrawnStartWait.ns}};
+      "of the runs, and otherwise up to six maximum election timeouts. With version_7 the cluster "
+      "stays at that version and skips no terms, as does a resolved scenario without this key.")
+      .words = {{"drawn", kDrawnStartWait.ns}, {"version_7", kVersion7}};
   Field& pre_vote = Add(fields, "cluster.options.pre_vote", YesOrNo{[](RunConfig&, bool) {}},
                         {Unit::kWord, "true", 0, 0},
                         "Candidates run a pre-vote before they campaign. Always on.");

@@ -125,7 +125,7 @@ Duration DrawStartWait(const Scenario& scenario, const RunConfig& config) {
   const std::uint64_t site = NameKey("cluster.options.start_wait");
   const std::uint64_t bits =
       Prf(scenario.variation.SeedOfSetting(config.seed, site), site, kWholeRun, 1);
-  if (scenario.script || bits % 4 == 0) return {};
+  if (bits % 4 == 0) return {};
   const std::int64_t least = options.heartbeat.ns;
   const std::int64_t most = std::max(least, 6 * options.election_timeout_max.ns);
   return {Sample({DistKind::kLog, least, least, most}, Mix(bits))};
@@ -169,6 +169,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   config.cluster.options.seed = Prf(seed, NameKey("cluster.options.seed"), kWholeRun, 0);
   Options& options = config.cluster.options;
   SetEraOptions(options);
+  if (options.start_wait == kDrawnStartWait && scenario.script) RunAtVersion7(options);
   if (options.start_wait == kDrawnStartWait) options.start_wait = DrawStartWait(scenario, config);
   if (config.network.bandwidth != 0) options.era.max_in_flight_bytes = options.max_inflight_bytes;
   config.budget.down = DownOf(config.budget.down, config.cluster.nodes);
