@@ -39,8 +39,12 @@ void ResourceCheck::CheckLag(std::int64_t now, std::span<const Sample> samples) 
       latest.positions[log] = std::max(latest.positions[log], position);
   }
   while (fronts_.size() > 1 && fronts_[1].at <= now - limits_.lag_ns) fronts_.pop_front();
+  // While one node waits and another is down, nothing may commit.
+  const bool is_delayed = std::ranges::any_of(samples, &Sample::may_wait) &&
+                          !std::ranges::all_of(samples, &Sample::is_running);
   for (const Sample& sample : samples) {
-    if (!sample.is_running || HasReached(sample.positions, fronts_.front().positions)) {
+    if (is_delayed || !sample.is_running ||
+        HasReached(sample.positions, fronts_.front().positions)) {
       lags_since_.erase(sample.node);
       verdicts_.Count(Check::kCatchesUp);
       continue;

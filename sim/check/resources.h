@@ -32,6 +32,7 @@ class ResourceCheck {
     std::uint64_t cache_bytes = 0;
     std::uint64_t log_bytes = 0;
     Positions positions = {};
+    bool may_wait = false;  // after its start
   };
 
   ResourceCheck(Verdicts& verdicts, const Limits& limits) : verdicts_(verdicts), limits_(limits) {}

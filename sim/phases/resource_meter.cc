@@ -77,7 +77,8 @@ void ResourceMeter::Measure(Machines& machines) {
 ResourceCheck::Sample ResourceMeter::SampleOf(const Machine& machine) const {
   const CheckConfig& checks = shared_.config.checks;
   ResourceCheck::Sample sample{.node = machine.id(),
-                               .is_running = machine.serving() && !machine.paused()};
+                               .is_running = machine.serving() && !machine.paused(),
+                               .may_wait = machine.MayWait()};
   if (checks.log_bytes != 0) sample.log_bytes = StoredEntryBytes(machine.disk().log);
   if (!machine.serving()) return sample;
   const Replica& replica = *machine.replica();
