@@ -26,7 +26,7 @@ HISTORY = {'at': '1500ms', 'do': 'set_history'}
 # What precedes a command so that it can take effect, and its keys.
 COMMANDS = {
     'transfer': ([], {}),
-    'change_members': ([], {'learners': [3]}),
+    'change_members': ([PIN], {'learners': [3]}),
     'put': ([], {'node': 1, 'key': 'a', 'value': 'b'}),
     'get': ([], {'node': 1, 'key': 'a'}),
     'delete': ([], {'node': 1, 'key': 'a'}),

@@ -86,12 +86,13 @@ TEST(BeyondModel, TheLastHolderOfLostWritesKeepsThem) {
   EXPECT_GT(CountOf(result.checked, "KEEP-4"), 0U);
 }
 
-TEST(BeyondModel, WithAllChecksAContradictionFails) {
-  const Scenario scenario = ScenarioOf(Text(kBeyond + std::string(kAllChecks) + kRollBackTwo));
-  RunConfig config = Draw(scenario, 1);
-  config.cluster.options.start_wait = {};
-  config.checks.ignored.set().reset(static_cast<std::size_t>(Check::kNoContradiction));
-  EXPECT_EQ(RunOnce(scenario, config, 1, {}).violation.value_or(Violation()).id, "OLD-8");
+TEST(BeyondModel, TheSameContradictionWouldFailARunInsideTheModel) {
+  const RunConfig config = Draw(ScenarioOf(Text(kBeyond + std::string(kRollBackTwo))), 1);
+  World world(config, 1, RunSettings{});
+  world.shared().verdicts.RestrictTo(
+      CheckSet().set(static_cast<std::size_t>(Check::kNoContradiction)));
+  world.Run();
+  EXPECT_EQ(world.shared().verdicts.first().value_or(Violation()).id, "OLD-8");
 }
 
 TEST(BeyondModel, ARecordRunsAsWrittenUnlessItSaysThatItIsInsideTheModel) {

@@ -19,7 +19,7 @@ NodeFacts Up(Role role, std::uint64_t term, std::uint64_t last) {
   node.process = ProcessIs::kUp;
   node.has_group = true;
   node.role = role;
-  node.term = Term(term);
+  node.term = Term(term * kTermStride);
   node.last = Index(last);
   node.commit = node.applied = Index(last);
   return node;
@@ -85,8 +85,8 @@ TEST(AbstractState, EachDimensionIsToldApart) {
   another([](NodeFacts& node) { node = NodeFacts{}; });
   another([](NodeFacts& node) { node.disk = DiskIs::kFull; });
   another([](NodeFacts& node) { node.role = Role::kPreCandidate; });
-  another([](NodeFacts& node) { node.term = Term(4); });
-  another([](NodeFacts& node) { node.term = Term(3); });
+  another([](NodeFacts& node) { node.term = Term(4 * kTermStride); });
+  another([](NodeFacts& node) { node.term = Term(3 * kTermStride); });
   another([](NodeFacts& node) { node.last = node.commit = node.applied = Index(92); });
   another([](NodeFacts& node) { node.last = node.commit = node.applied = Index(91); });
   another([](NodeFacts& node) { node.last = Index(101); });
