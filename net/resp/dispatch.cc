@@ -87,6 +87,7 @@ bool RefusesForDrop(Session& session, const CommandInfo& info) {
   }
   ClientState& state = session.state();
   if (!session.awaits_namespace() || !UsesSelectedNamespace(info)) return false;
+  if (info.run == RunBackupRead) return false;  // its view outlasts the namespace
   state.multi.has_lost_watches |= info.run == RunWatch;
   RefuseCommand(session, NoNamespaceError(state.selected.name).message());
   return true;
