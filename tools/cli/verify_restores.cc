@@ -143,6 +143,8 @@ class DiskRestore {
     std::filesystem::copy(data(), data() + ".copy", std::filesystem::copy_options::recursive,
                           error);
     if (is_paused_) Need(cluster_.Signal(node, SIGCONT));
+    // Like a snapshot of the volume, the copy must leave no trace.
+    if (!error) std::filesystem::remove(data() + ".copy/log/birth", error);
     if (error) throw Failure(kNoAnswer, absl::StrCat("copying ", data(), ": ", error.message()));
     driver_.Start(kRestoredNode);
   }
@@ -196,9 +198,8 @@ class DiskRestore {
     AwaitWriter(WriterOf(eventual_));
     AwaitWriter(WriterOf(switched_));
     Need(cluster_.CutOff(driver_.NodeAt(kInformedPeer).number));
-    // Quorum writes wait meanwhile, because the restored node is recovering.
+    // The restored node is recovering meanwhile, and refuses its clients.
     driver_.Await("the lagging peer", [this] { return HasLaggingPeerANewWrite(); });
-    AwaitWriter(WriterOf(eventual_));
     Need(cluster_.CutOff(0));
     driver_.AwaitAllNodes();
     AwaitAllWriters();
