@@ -236,8 +236,8 @@ class EventualTest(ClusterCase):
         with self.cluster.client(1) as client:
             client.switch('carts', 'strong')
         self.wait_for_rows()
-        # These outlast their cause. The second is about Raft: the first peer that node 3 meets may not have heard it since the copy.
-        lasting = {'old_disk', 'writes_may_be_missing'}
+        # These outlast their cause. The last two are about Raft: the first peer that node 3 meets may not have heard it since the copy.
+        lasting = {'old_disk', 'writes_may_be_missing', 'contradicted'}
         for node in self.cluster.ids:
             wait_until(lambda: alarms(self.cluster, node) <= lasting, f'the other alarms of node {node} have cleared')
             raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
