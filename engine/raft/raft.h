@@ -300,6 +300,7 @@ class Raft {
   Term term() const { return hard_.term; }
   const HardState& hard_state() const { return hard_; }
   Role role() const;
+  Campaign last_campaign() const { return last_campaign_; }
   NodeId leader() const { return leader_; }                          // as far as known; 0 = nobody
   MonoTime leader_changed_at() const { return leader_changed_at_; }  // or the start
   // Since when it asks everybody for a leader, or has asked in vain as one; kNever: it does not.

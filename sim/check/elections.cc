@@ -251,7 +251,12 @@ void Elections::NoteCampaign(const StepOf& step, const GroupView& view, Seat& se
   }
   // With a slow disk, the campaign outlasts its timer, and may repeat its requests.
   const bool same = view.role == seat.role && view.term == seat.term;
-  if (same && (asked.campaign == Campaign() || asked.campaign == seat.asked.campaign)) return;
+  // A pre-candidate without links begins campaigns that send nothing. Earlier grants do not count in them.
+  const bool is_superseded =
+      view.role == Role::kPreCandidate && view.campaign > seat.asked.campaign;
+  if (same && !is_superseded &&
+      (asked.campaign == Campaign() || asked.campaign == seat.asked.campaign))
+    return;
   if (view.role == Role::kCandidate) {
     for (const Effect& effect : step.effects) {
       if (const Persist* persist = std::get_if<Persist>(&effect)) asked.own_vote = persist->seq;

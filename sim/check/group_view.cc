@@ -10,6 +10,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.term = raft.term();
   view.vote = raft.hard_state().vote;
   view.role = raft.role();
+  view.campaign = raft.last_campaign();
   view.commit = raft.commit();
   view.applied = raft.applied_entry();
   view.start = raft.log().start().entry;

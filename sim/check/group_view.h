@@ -37,6 +37,7 @@ struct GroupView {
   Term term;
   NodeId vote;
   Role role = Role::kFollower;
+  Campaign campaign = {};  // the latest one, also if it has sent nothing
   Index commit;
   EntryId applied;
   EntryId start;  // the entry that the log begins behind
