@@ -64,6 +64,7 @@ bool CommandOnlyDeletes(std::string_view command) {
 bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
   switch (entry.kind) {
     case EntryKind::kBarrier:
+    case EntryKind::kClusterVersion:  // it may be a barrier
     case EntryKind::kConfiguration:
     case EntryKind::kSwitchStep:
     case EntryKind::kRelease:
@@ -78,7 +79,6 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
       return HasNoLateValue(entry.payload.bytes());
     case EntryKind::kSwitchMode:
     case EntryKind::kSetQuota:
-    case EntryKind::kClusterVersion:
       return false;
     case EntryKind::kCommand:
     case EntryKind::kSizedCommand:

@@ -124,6 +124,7 @@ engine_batches = {
     'raft/snapshot.cc',
     'raft/stall_probe.cc',
     'raft/types.cc',
+  'raft/version_entry.cc',
     'late/late_drain.cc',
     'late/late_logs.cc',
     'late/late_reader.cc',

@@ -5,7 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/raft/version_entry.h"
 #include "engine/replica/status.h"
+#include "engine/replica/version_driver.h"
 #include "engine/request/eventual_requests.h"
 
 namespace quorate {
@@ -109,6 +111,7 @@ StepContext Replica::StepAt(Now now) {
           .version = cluster_version(),
           .snapshots_open = groups_.snapshots_open(),
           .disk = disk_.notice(),
+          .lacks_version_entry = catalogue().version() < cluster_version(),
           .is_version_stale = system.recovery().is_restored() || system.applied() < system.commit(),
           .sync_wait = disk_.sync_wait(),
           .last_sync = disk_.last_sync(),
@@ -302,7 +305,7 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
       if (removal_.OnNotice(context, modes_.eras(), *removal))
         forwarding_.EndAll(context, Refusal::kRemoved);
     } else if (const auto* version = std::get_if<VersionNotice>(&message.message)) {
-      versions_.OnNotice(frame.from, frame.session, *version);
+      peers_.SetVersion(frame.from, version->supported);
     } else if (const auto* seen = std::get_if<InspectReply>(&message.message)) {
       forwarding_.OnInspected(context, seen->id, seen->inspection);
     } else if (const auto* asked = std::get_if<InspectRequest>(&message.message)) {
@@ -558,9 +561,7 @@ void Replica::Settle(ReplicaContext& context) {
       if (clock().verified()) expiry_.OnClockVerified(context);
       forwarding_.OnClockChanged(context);
     }
-    // Older releases can still repair a fork.
-    if (cluster_version() < options_.max_cluster_version && !has_fork())
-      versions_.RaiseClusterVersion(context);
+    if (cluster_version() >= kBaseClusterVersion || !has_fork()) RaiseClusterVersion(context);
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
@@ -713,7 +714,7 @@ SetCalendar Replica::CalendarFromWallClock(Now now) const {
 }
 
 ClusterVersion Replica::VersionSupportedBy(NodeId node) const {
-  return versions_.SupportedBy(view(), node);
+  return quorate::VersionSupportedBy(node, self(), peers_, options_, cluster_version());
 }
 
 ClusterId Replica::cluster_id() const {

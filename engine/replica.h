@@ -39,7 +39,6 @@
 #include "engine/replica/strip_driver.h"
 #include "engine/replica/switch_driver.h"
 #include "engine/replica/timekeeper.h"
-#include "engine/replica/version_driver.h"
 #include "engine/replica/write_tracker.h"
 #include "engine/request/conflict_poll.h"
 #include "engine/request/forwarding.h"
@@ -91,7 +90,9 @@ class Replica {
   const ClusterClock& clock() const { return time_.clock(); }
   // The command that makes the median wall clock the calendar, and moves cluster time past every HLC timestamp here.
   SetCalendar CalendarFromWallClock(Now now) const;
-  ClusterVersion cluster_version() const { return catalogue().version(); }
+  ClusterVersion cluster_version() const {
+    return VersionInUse(catalogue().version(), options_.max_cluster_version);
+  }
   // 0 until it is durable, so that a node which has shown the ID to a peer never comes back without it.
   ClusterId cluster_id() const;
   // Whether links may come up: the boot is durable, and the catalogue is replayed far enough to know the cluster's ID.
@@ -208,7 +209,6 @@ class Replica {
   StripDriver strips_;
   ConflictPoll conflicts_;
   Timekeeper time_;
-  VersionDriver versions_;
   DigestExchange digests_;
   LogBudget budget_;
   UnreplicatedLimit unreplicated_;

@@ -26,6 +26,14 @@ inline constexpr ClusterVersion kClusterVersion6{6};  // release 0.5.0
 inline constexpr ClusterVersion kClusterVersion7{7};  // release 0.6.0; frozen, like those above
 inline constexpr ClusterVersion kClusterVersion8{8};
 inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion8;
+inline constexpr ClusterVersion kBaseClusterVersion = kClusterVersion7;
+
+// The version by which a node writes and sends. `supported`: the highest that it may use.
+constexpr ClusterVersion VersionInUse(ClusterVersion of_catalogue, ClusterVersion supported) {
+  return supported < kBaseClusterVersion || of_catalogue > kBaseClusterVersion
+             ? of_catalogue
+             : kBaseClusterVersion;
+}
 
 // Tells apart clusters that have the same name. A cluster gets one with version 4; 0: none.
 using ClusterId = Strong<struct ClusterIdTag, std::uint64_t>;

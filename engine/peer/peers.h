@@ -11,6 +11,7 @@
 #include "engine/base/strong.h"
 #include "engine/base/time.h"
 #include "engine/peer/disk_notice.h"
+#include "engine/version.h"
 
 namespace quorate {
 
@@ -21,7 +22,8 @@ struct PeerLink {
   MonoTime heard{};      // when anything came over it last, the link itself included
   DiskNotice disk = {};  // the last one over this link
   std::optional<MonoTime> stall_ended_at = {};  // the last one that it reported over this link
-  Duration sync_time = {};  // the last one that it reported; an idle peer reports none
+  Duration sync_time = {};        // the last one that it reported; an idle peer reports none
+  ClusterVersion supported = {};  // as announced over this link
   friend bool operator==(const PeerLink&, const PeerLink&) = default;
 };
 
@@ -65,6 +67,18 @@ class PeerTable {
       link.disk = notice;
       if (notice.sync_time > Duration()) link.sync_time = notice.sync_time;
     }
+  }
+  void SetVersion(NodeId node, ClusterVersion supported) {
+    for (PeerLink& link : links_) {
+      if (link.node == node) link.supported = supported;
+    }
+  }
+  // 0 if the link is down, or the peer has announced none.
+  ClusterVersion VersionOf(NodeId node) const {
+    for (const PeerLink& link : links_) {
+      if (link.node == node && link.session != LinkSession()) return link.supported;
+    }
+    return {};
   }
   // Whether the peer has reported a stalled disk at any moment since then.
   bool HasStalledSince(NodeId node, MonoTime time) const {

@@ -161,6 +161,7 @@ struct StepContext {
   ClusterVersion version = kClusterVersion1;
   std::size_t snapshots_open = 0;       // groups of which this node is sending a snapshot
   DiskNotice disk = {};                 // this node's
+  bool lacks_version_entry = false;     // the catalogue is below `version`
   bool is_version_stale = false;        // `version` may be lower than the cluster's
   Duration sync_wait = {};              // for how long the log's current sync has been pending
   Duration last_sync = {};              // how long the one before it took

@@ -6,6 +6,7 @@
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
 #include "engine/raft/retention.h"
+#include "engine/raft/version_entry.h"
 #include "engine/rows/history_state.h"
 
 namespace quorate {
@@ -354,8 +355,15 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   AskForVotes(context, kind, hard_.term);
 }
 
+// The version entry precedes all catalogue commands of this term, which a lower version would judge by other rules.
 // The first leader after a restore, of all disks or of a majority, restarts the history before anything is read or written.
 Entry Raft::Barrier(const StepContext& context) const {
+  if (group_ == kSystemGroup && context.lacks_version_entry) {
+    const bool is_new_cluster = log_.last().index == Index();
+    const ClusterVersion version =
+        is_new_cluster ? VersionOfFounders(context, self_, configuration()) : context.version;
+    return {hard_.term, EntryKind::kClusterVersion, VersionPayload(context, version)};
+  }
   const bool may_lack_writes =
       recovery_.is_restored() || HasMajorityIn(configuration(), leadership()->untrusted.recovering);
   if (!may_lack_writes || group_ == kSystemGroup ||

@@ -37,8 +37,7 @@ void BootHistory::EndWaitIfDue(ReplicaContext& context) {
 }
 
 void BootHistory::Store(ReplicaContext& context) {
-  if (counted_from_ || (past_boots_.empty() && context.catalogue.version() < kClusterVersion7))
-    return;
+  if (counted_from_ || (past_boots_.empty() && context.step.version < kClusterVersion7)) return;
   counted_from_ = context.step.out.Record(SetPastBoots{past_boots_});
 }
 

@@ -25,10 +25,13 @@ struct ReplicaView {
   BootId boot_id;
 
   NodeId self() const { return identity.node; }
+  ClusterVersion version() const {
+    return VersionInUse(catalogue.version(), options.max_cluster_version);
+  }
   // Whose logs this node appends to; {}: it has no origin yet. During the replay of the catalogue it may be out of date.
   WriterId writer() const {
     const OriginId origin = catalogue.OriginOf(self(), identity.incarnation);
-    const bool has_boot = origin != OriginId() && catalogue.version() >= kClusterVersion7;
+    const bool has_boot = origin != OriginId() && version() >= kClusterVersion7;
     return {origin, has_boot ? boot_id : BootId()};
   }
 };

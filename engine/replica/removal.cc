@@ -8,7 +8,7 @@ namespace quorate {
 
 bool Removal::IsFinal(const ReplicaContext& context, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
-  if (catalogue.version() < kClusterVersion4 || catalogue.members().empty() ||
+  if (context.step.version < kClusterVersion4 || catalogue.members().empty() ||
       catalogue.members().contains(node))
     return false;
   // A node leaves the system group last, and can be added again until then.

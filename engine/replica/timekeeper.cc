@@ -37,7 +37,7 @@ void Timekeeper::OnNotice(ReplicaContext& context, NodeId from, const ClockNotic
 ClockNotice Timekeeper::NoticeFor(const ReplicaContext& context, NodeId to) const {
   const StepContext& step = context.step;
   ClockNotice notice = clock_.NoticeAt(step.now);
-  if (context.catalogue.version() >= kClusterVersion6)
+  if (context.step.version >= kClusterVersion6)
     notice.timing = delays_.TimingFor(to, step.peers.SessionOf(to), step.now.mono);
   return notice;
 }
@@ -55,7 +55,7 @@ void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
   send(NoticeFor(context, to));
   if (context.catalogue.version() < step.options.max_cluster_version)
     send(VersionNotice{step.options.max_cluster_version});
-  if (context.catalogue.version() >= kClusterVersion4) send(step.disk);
+  if (context.step.version >= kClusterVersion4) send(step.disk);
 }
 
 bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {
@@ -74,8 +74,7 @@ bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {
 }
 
 void Timekeeper::RefreshFloor(ReplicaContext& context) {
-  if (clock_.verified() && floor_.IsEnabled(context.catalogue.version()))
-    floor_.Refresh(context.step);
+  if (clock_.verified() && floor_.IsEnabled(context.step.version)) floor_.Refresh(context.step);
 }
 
 MonoTime Timekeeper::NextWakeup(const GroupSet& groups) const {

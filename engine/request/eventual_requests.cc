@@ -40,7 +40,7 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   if (!DecodeCommandView(request.payload.bytes(), command)) return Refusal::kMalformed;
   mergeable = MergeableAs(command);
   if (mergeable == Mergeable::kNo) return Refusal::kWrongMode;
-  if (mergeable == Mergeable::kWithRefresh && context.catalogue.version() < kClusterVersion3)
+  if (mergeable == Mergeable::kWithRefresh && context.step.version < kClusterVersion3)
     return Refusal::kWrongMode;
   if (command.tag == CommandTag::kBatch && command.writes.empty()) return Refusal::kMalformed;
   if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;

@@ -172,7 +172,7 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   if (mode.mode != Mode::kEventual || admission::NeedsLeader(pending.request)) {
     const bool logs_transactions =
         pending.request.kind == RequestKind::kWrite && TxnBatchOf(pending.request.payload.bytes());
-    if (logs_transactions && context.catalogue.version() < kClusterVersion3)
+    if (logs_transactions && context.step.version < kClusterVersion3)
       return refuse(Refusal::kMalformed);
     return true;
   }

@@ -30,9 +30,9 @@ void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId s
              SessionSeq seq) {
   const Raft& raft = context.groups.at(pending.request.group);
   std::optional<SizeLimits> sizes;
-  if (context.catalogue.version() >= kClusterVersion2) sizes = context.step.options.kv.sizes();
+  if (context.step.version >= kClusterVersion2) sizes = context.step.options.kv.sizes();
   if (TxnBatchOf(pending.request.payload.bytes())) sizes = context.step.options.kv.txn_sizes();
-  if (sizes && context.catalogue.version() >= kClusterVersion4 && NeedsLargeRanges(pending.request))
+  if (sizes && context.step.version >= kClusterVersion4 && NeedsLargeRanges(pending.request))
     sizes->max_batch_operations *= history::kRangeKeysFactor;
   pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
   pending.payload = pending.request.payload.WithPrefix(
@@ -92,8 +92,7 @@ bool WriteNumbers::TakeNonce(const ReplicaContext& context, PendingRequest& pend
                     .incarnation = context.identity.incarnation,
                     .boot = context.boot,
                     .seq = pending.number};
-  const bool is_tagged =
-      IsOwn(pending.request.id) && context.catalogue.version() >= kClusterVersion3;
+  const bool is_tagged = IsOwn(pending.request.id) && context.step.version >= kClusterVersion3;
   pending.payload = Payload(
       EncodeNonce(nonce, is_tagged ? kImplicitSessionTag : pending.request.payload.bytes()));
   pending.stage = RequestStage::kReady;

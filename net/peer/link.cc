@@ -148,6 +148,8 @@ std::optional<RejectReason> Link::WhyForeign(const HelloFrame& hello) const {
     const bool is_new = hello.cluster_id == ClusterId() && hello.restores == 0;
     return is_new ? RejectReason::kOtherProtocol : RejectReason::kOtherRestore;
   }
+  if (protocol_ >= kProtocolWithWatermarks && hello.protocol < kProtocolWithWatermarks)
+    return RejectReason::kOtherProtocol;
   if (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_) return std::nullopt;
   if (hello.cluster_id != ClusterId()) return RejectReason::kOtherCluster;
   if (hello.protocol < kProtocolWithClusterId) return RejectReason::kOtherProtocol;

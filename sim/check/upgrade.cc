@@ -62,12 +62,13 @@ bool StartsSpans(const Txn& txn) {
 
 void UpgradeCheck::OnBoot(NodeId node, BootNumber boot, ClusterVersion supported) {
   supported_[{node, boot}] = supported;
+  if (supported >= kClusterVersion7) committed_ = std::max(committed_, kClusterVersion7);
   links_[node] = {{node, boot}};
 }
 
 void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effects& effects,
                           ClusterVersion committed) {
-  committed_ = committed;
+  committed_ = std::max(committed_, committed);
   if (const auto* up = std::get_if<LinkUp>(&input)) links_[replica.self()][up->peer] = up->boot;
   if (const auto* down = std::get_if<LinkDown>(&input)) links_[replica.self()].erase(down->peer);
   for (const Effect& effect : effects) {
@@ -116,13 +117,15 @@ void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) 
   const auto* append = std::get_if<AppendEntries>(&record);
   if (append == nullptr) return;
   for (const Entry& entry : append->entries) {
+    const bool is_first = append->first == Index(1) && &entry == &append->entries.front();
     if (entry.kind != EntryKind::kClusterVersion) {
       CheckEntry(replica, append->group, entry);
       continue;
     }
     const ClusterVersion version =
         DecodeClusterVersion(entry.payload.bytes()).value_or(kLatestClusterVersion);
-    if (proposed_.emplace(entry.term, version).second) CheckProposal(replica, version);
+    if (proposed_.emplace(entry.term, version).second && version > committed_)
+      CheckProposal(replica, version, is_first ? Absentees::kExcused : Absentees::kNeeded);
   }
 }
 
@@ -166,11 +169,16 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry
     ExpectRaised(replica, kClusterVersion3, "tagged session opening");
 }
 
-void UpgradeCheck::CheckProposal(const Replica& replica, ClusterVersion proposed) {
+void UpgradeCheck::CheckProposal(const Replica& replica, ClusterVersion proposed,
+                                 Absentees absentees) {
   const std::map<NodeId, BootNumber>& links = links_[replica.self()];
-  for (const NodeId member : replica.group(kSystemGroup)->configuration().Members()) {
+  const NodeSet members = replica.group(kSystemGroup)->configuration().Members();
+  const auto linked = std::ranges::count_if(members, [&](NodeId m) { return links.contains(m); });
+  const bool excuses = absentees == Absentees::kExcused && 2 * linked > std::ssize(members);
+  for (const NodeId member : members) {
     const auto link = links.find(member);
-    const bool supports = link != links.end() && supported_[{member, link->second}] >= proposed;
+    const bool supports =
+        link == links.end() ? excuses : supported_[{member, link->second}] >= proposed;
     verdicts_.Expect(Check::kVersionIsSupported, supports, [&] {
       return absl::StrCat("n", replica.self().value(), " logs cluster version ", proposed.value(),
                           ", but n", member.value(), " is unreachable or does not support it");

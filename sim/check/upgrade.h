@@ -25,9 +25,12 @@ class UpgradeCheck {
   void OnBatchLeft(const Replica& replica, const BatchFrame& batch);
 
  private:
+  // The first entry of a new cluster needs only a majority of its founders.
+  enum class Absentees : std::uint8_t { kNeeded, kExcused };
+
   void CheckRecord(const Replica& replica, const LogRecord& record);
   void CheckEntry(const Replica& replica, GroupId group, const Entry& entry);
-  void CheckProposal(const Replica& replica, ClusterVersion proposed);
+  void CheckProposal(const Replica& replica, ClusterVersion proposed, Absentees absentees);
   void ExpectRaised(const Replica& replica, ClusterVersion needed, const char* what);
 
   Verdicts& verdicts_;

@@ -86,6 +86,8 @@ void ProposalRules::OnStep(const GroupStep& step) {
   });
   step.Proposed([&](Index index, const Entry& entry) {
     if (entry.kind == EntryKind::kBarrier) return;
+    // VER-2 judges the version of a barrier.
+    if (entry.kind == EntryKind::kClusterVersion && index == raft.leadership()->barrier) return;
     if (entry.kind == EntryKind::kConfiguration) return CheckMembers(step, index);
     kProposalRule(step, !step.before.needs_state || !raft.needs_state(), "logs entry ", index,
                   " without a usable state");
