@@ -60,15 +60,16 @@ absl::StatusOr<std::string> ParsePeerAddress(std::string_view text) {
   return Render(*endpoint);
 }
 
-Expected<MembershipStatus> ListMembers(const NodeContext& node) {
+std::expected<MembershipStatus, Error> ListMembers(const NodeContext& node) {
   std::optional<MembershipStatus> membership = node.view.Membership();
   if (!membership)
-    return Error(ErrorCode::kLoading,
-                 "this node has not been added to the cluster yet; run CLUSTER.ADD on a member");
+    return std::unexpected(
+        Error(ErrorCode::kLoading,
+              "this node has not been added to the cluster yet; run CLUSTER.ADD on a member"));
   if (membership->is_removed)
-    return Error(ErrorCode::kLeft,
-                 "this node was removed from the cluster and has no leader; check "
-                 "CLUSTER.MEMBERS on a member, then stop this node");
+    return std::unexpected(Error(ErrorCode::kLeft,
+                                 "this node was removed from the cluster and has no leader; check "
+                                 "CLUSTER.MEMBERS on a member, then stop this node"));
   return *std::move(membership);
 }
 
@@ -79,39 +80,43 @@ std::string PeerAddressOf(const NodeContext& node, NodeId member) {
 
 Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command) {
   return {service::ChangeCatalogue{command},
-          [command](const NodeContext& node, const service::Result& result) -> Expected<GroupId> {
-            Expected<CatalogueReply> reply = BodyOf<CatalogueReply>(node, result);
-            if (!reply.ok()) return reply.error();
-            if (const auto error = CatalogueError(reply->status, command)) return *error;
+          [command](const NodeContext& node,
+                    const service::Result& result) -> std::expected<GroupId, Error> {
+            std::expected<CatalogueReply, Error> reply = BodyOf<CatalogueReply>(node, result);
+            if (!reply) return std::unexpected(reply.error());
+            if (const auto error = CatalogueError(reply->status, command))
+              return std::unexpected(*error);
             return reply->number;
           }};
 }
 
-Expected<ClockReset> PlanClockReset(const NodeContext& node, ClockResetKind kind) {
+std::expected<ClockReset, Error> PlanClockReset(const NodeContext& node, ClockResetKind kind) {
   if (node.view.cluster_version() < kClusterVersion2) {
-    return GenericError(
+    return std::unexpected(GenericError(
         "CLUSTER.RESETCLOCK requires cluster version 2, and the cluster is at version 1; "
-        "upgrade and start every member");
+        "upgrade and start every member"));
   }
   std::optional<ClockReset> reset = node.view.PlanClockReset();
   if (!reset)
-    return Error(ErrorCode::kClusterDown,
-                 "NOQUORUM: not applied: no majority has sent its clock lately");
+    return std::unexpected(Error(ErrorCode::kClusterDown,
+                                 "NOQUORUM: not applied: no majority has sent its clock lately"));
   if (reset->is_skewed) {
-    return Error(ErrorCode::kClockSkewed,
-                 absl::StrCat("not applied: this node's wall clock differs from the majority's by ",
-                              reset->skew.ns / 1'000'000, " ms; correct the wall clocks first"));
+    return std::unexpected(
+        Error(ErrorCode::kClockSkewed,
+              absl::StrCat("not applied: this node's wall clock differs from the majority's by ",
+                           reset->skew.ns / 1'000'000, " ms; correct the wall clocks first")));
   }
   if (kind == ClockResetKind::kPassTimestamps) return *reset;
   constexpr std::int64_t kUsualLeadMs = 1000;
   const std::uint64_t now_ms = node.view.clock().now_ms;
   const auto lead_ms = static_cast<std::int64_t>(reset->calendar.floor_ms - now_ms);
   if (lead_ms > kUsualLeadMs) {
-    return Error(ErrorCode::kClockSkewed,
-                 absl::StrCat("not applied: this node has eventual writes ", lead_ms,
-                              " ms in the future; switch their namespace to strong and back (see "
-                              "the alarm future_timestamps), or add FORCE to expire keys and locks "
-                              "of all namespaces that much early"));
+    return std::unexpected(
+        Error(ErrorCode::kClockSkewed,
+              absl::StrCat("not applied: this node has eventual writes ", lead_ms,
+                           " ms in the future; switch their namespace to strong and back (see "
+                           "the alarm future_timestamps), or add FORCE to expire keys and locks "
+                           "of all namespaces that much early")));
   }
   reset->calendar = {.offset_ms = reset->calendar.offset_ms - lead_ms, .floor_ms = now_ms};
   reset->correction_ms += lead_ms;

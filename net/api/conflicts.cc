@@ -16,11 +16,12 @@ std::uint64_t Conflicts::TimeOf(const ConflictWrite& write) const {
   return write.is_strong ? 0 : clock.ToCalendar(MillisOf(Stamp(write.version.ord)));
 }
 
-Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor,
-                                             ConflictKinds kinds) {
+std::expected<Operation<Conflicts>, Error> ListConflicts(GroupId group, std::string_view cursor,
+                                                         ConflictKinds kinds) {
   // It is sent to every member. A real one is a key and a version, in hex.
   constexpr std::size_t kMaxCursorBytes = std::size_t{16} << 10;
-  if (cursor.size() > kMaxCursorBytes) return GenericError("invalid cursor: it is too long");
+  if (cursor.size() > kMaxCursorBytes)
+    return std::unexpected(GenericError("invalid cursor: it is too long"));
   const std::string text(cursor);
   ConflictQuery query{.is_late_only = kinds == ConflictKinds::kLateOnly};
   if (absl::EqualsIgnoreCase(text, "latest")) {
@@ -30,14 +31,16 @@ Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cur
   } else if (text.starts_with('\0')) {  // older releases return the position itself
     query.from = text;
   } else {
-    return GenericError("invalid cursor: expected the `next` of a page, or LATEST");
+    return std::unexpected(
+        GenericError("invalid cursor: expected the `next` of a page, or LATEST"));
   }
   const auto finish = [](const NodeContext& node,
-                         const service::Result& result) -> Expected<Conflicts> {
-    if (const std::optional<Error> error = ResultError(node, result)) return *error;
+                         const service::Result& result) -> std::expected<Conflicts, Error> {
+    if (const std::optional<Error> error = ResultError(node, result))
+      return std::unexpected(*error);
     Conflicts conflicts{std::get<ConflictReport>(result.body), result.clock};
     if (conflicts.report.members.empty())
-      return GenericError("no member can list the conflicts now; try again");
+      return std::unexpected(GenericError("no member can list the conflicts now; try again"));
     if (std::optional<std::string>& next = conflicts.report.next)
       next = absl::BytesToHexString(*next);
     return conflicts;
@@ -143,8 +146,9 @@ void ListLateGuards(Call& call, Arguments arguments) {
   auto list = ValueOrFail(call, api::ListConflicts(*group, cursor, api::ConflictKinds::kLateOnly));
   if (!list) return;
   Run(call, *std::move(list), [&call, id = *group](api::Conflicts& page, ValueWriter& out) {
-    Expected<api::GuardedPage> guarded = api::AddGuards(call.node(), id, std::move(page));
-    if (!guarded.ok()) return call.WriteError(guarded.error(), out);
+    std::expected<api::GuardedPage, Error> guarded =
+        api::AddGuards(call.node(), id, std::move(page));
+    if (!guarded) return call.WriteError(guarded.error(), out);
     out.Map(2);
     out.Bulk("page");
     WriteConflicts(guarded->page, out);

@@ -18,7 +18,7 @@ struct Conflicts {
 
 enum class ConflictKinds : std::uint8_t { kAll, kLateOnly };
 // `cursor`: empty for the first page, the `next` of a page, or "latest" for the last page.
-Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor,
-                                             ConflictKinds kinds);
+std::expected<Operation<Conflicts>, Error> ListConflicts(GroupId group, std::string_view cursor,
+                                                         ConflictKinds kinds);
 
 }  // namespace quorate::api

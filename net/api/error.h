@@ -4,9 +4,9 @@
 //   code. docs/use/data-model.md lists the codes.
 #pragma once
 #include <cstdint>
+#include <expected>
 #include <string>
 #include <utility>
-#include <variant>
 
 namespace quorate {
 
@@ -60,23 +60,5 @@ struct Error {
 };
 
 inline Error GenericError(std::string text) { return {ErrorCode::kErr, std::move(text)}; }
-
-// A value, or the error that prevented it.
-template <class T>
-class Expected {
- public:
-  Expected(T value) : state_(std::move(value)) {}
-  Expected(Error error) : state_(std::move(error)) {}
-
-  bool ok() const { return state_.index() == 0; }
-  // These require `ok()`.
-  T& operator*() { return std::get<T>(state_); }
-  T* operator->() { return &**this; }
-  // Requires: not `ok()`.
-  const Error& error() const { return std::get<Error>(state_); }
-
- private:
-  std::variant<T, Error> state_;
-};
 
 }  // namespace quorate

@@ -11,50 +11,53 @@ Error HistoryModeError(const NodeContext& node, GroupId group) {
                             "eventual; switch it with NS.MODE first"));
 }
 
-Expected<service::Result> FinishHistoryWrite(const NodeContext& node,
-                                             const service::Result& result) {
+std::expected<service::Result, Error> FinishHistoryWrite(const NodeContext& node,
+                                                         const service::Result& result) {
   const Refusal refusal = result.outcome.refusal;
   if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch)
-    return HistoryModeError(node, result.group);
-  if (const std::optional<Error> error = ResultError(node, result)) return *error;
+    return std::unexpected(HistoryModeError(node, result.group));
+  if (const std::optional<Error> error = ResultError(node, result)) return std::unexpected(*error);
   const auto& txn = std::get<TxnResult>(result.body);
   history::Result answer;
   if (txn.results.size() != 1 || !history::Decode(txn.results[0].value.value_or(""), answer))
     answer.status = history::Status::kMalformed;
   if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
     return result;
-  if (answer.status == history::Status::kLateWrites) return HistoryError(answer.status);
-  return GenericError(
+  if (answer.status == history::Status::kLateWrites)
+    return std::unexpected(HistoryError(answer.status));
+  return std::unexpected(GenericError(
       absl::StrCat("ns=", NameOfSpace(node, result.group),
-                   ": the history refused the request: ", history::NameOf(answer.status)));
+                   ": the history refused the request: ", history::NameOf(answer.status))));
 }
 
 }  // namespace
 
 Operation<StateSummary> ReadReplica(GroupId group) {
   return {service::Execute{.txn = {GetOp{"history", false}}, .scope = service::Scope{group}},
-          [](const NodeContext& node, const service::Result& result) -> Expected<StateSummary> {
-            if (const std::optional<Error> error = ResultError(node, result)) return *error;
+          [](const NodeContext& node,
+             const service::Result& result) -> std::expected<StateSummary, Error> {
+            if (const std::optional<Error> error = ResultError(node, result))
+              return std::unexpected(*error);
             if (const std::optional<StateSummary> state = node.view.StateOf(result.group))
               return *state;
-            return RefusalError(node, result.group, Refusal::kNoReplica);
+            return std::unexpected(RefusalError(node, result.group, Refusal::kNoReplica));
           }};
 }
 
-Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
-                                                    std::span<const history::Step> request) {
+std::expected<Operation<service::Result>, Error> WriteToHistory(
+    const NodeContext& node, GroupId group, std::span<const history::Step> request) {
   if (node.view.cluster_version() < kClusterVersion3)
-    return VersionError(node, kClusterVersion3, "a history");
+    return std::unexpected(VersionError(node, kClusterVersion3, "a history"));
   return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
                                                      .scope = service::Scope{group, Mode::kStrong}},
                                     FinishHistoryWrite};
 }
 
-Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
-                                                const history::Configure& retention) {
+std::expected<Operation<service::Result>, Error> SetHistory(const NodeContext& node, GroupId group,
+                                                            const history::Configure& retention) {
   const history::Step step = retention;
-  Expected<Operation<service::Result>> write = WriteToHistory(node, group, {&step, 1});
-  if (write.ok())
+  std::expected<Operation<service::Result>, Error> write = WriteToHistory(node, group, {&step, 1});
+  if (write)
     write->action =
         HistoryAction(NameOfSpace(node, group), retention.max_revisions, retention.max_bytes);
   return write;

@@ -39,11 +39,12 @@ bool IsOlder(const RowView& row, const Version& write, const ModeState& now) {
 
 }  // namespace
 
-Expected<GuardedPage> AddGuards(const NodeContext& node, GroupId group, Conflicts page) {
-  const Expected<StateSummary> state = FindReplica(node, group);
-  if (!state.ok()) return state.error();
+std::expected<GuardedPage, Error> AddGuards(const NodeContext& node, GroupId group,
+                                            Conflicts page) {
+  const std::expected<StateSummary, Error> state = FindReplica(node, group);
+  if (!state) return std::unexpected(state.error());
   const std::optional<GroupDetails> details = node.view.DetailsOf(group);
-  if (!details) return RefusalError(node, group, Refusal::kNoReplica);
+  if (!details) return std::unexpected(RefusalError(node, group, Refusal::kNoReplica));
   std::vector<Conflict>& records = page.report.records;
   std::vector<std::optional<Version>> guards;
   std::size_t bytes = 0;
@@ -54,12 +55,13 @@ Expected<GuardedPage> AddGuards(const NodeContext& node, GroupId group, Conflict
     if (!NeedsStoredRow(record)) continue;
     const absl::StatusOr<MapPage> stored =
         node.view.Scan(group, Table::kRow, record.key, {.rows = 1, .bytes = 1});
-    if (!stored.ok()) return RefusalError(node, group, Refusal::kLoading);
+    if (!stored.ok()) return std::unexpected(RefusalError(node, group, Refusal::kLoading));
     if (stored->rows.empty()) continue;
     bytes += stored->rows[0].value.size();
     if (stored->rows[0].key != record.key) continue;
     RowView row;
-    if (!DecodeRow(stored->rows[0].value, row)) return RefusalError(node, group, Refusal::kLoading);
+    if (!DecodeRow(stored->rows[0].value, row))
+      return std::unexpected(RefusalError(node, group, Refusal::kLoading));
     if (!WasNotJudged(record)) {
       if (IsAppliedFrom(row, record.winner.version)) guard = row.version;
     } else if (!IsOlder(row, record.loser.version, details->mode_state)) {

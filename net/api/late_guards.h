@@ -18,6 +18,6 @@ struct GuardedPage {
 };
 
 // Shortens the page if its keys have large values.
-Expected<GuardedPage> AddGuards(const NodeContext& node, GroupId group, Conflicts page);
+std::expected<GuardedPage, Error> AddGuards(const NodeContext& node, GroupId group, Conflicts page);
 
 }  // namespace quorate::api

@@ -18,15 +18,15 @@
 namespace quorate::api {
 
 template <class T>
-Expected<T> BodyOf(const NodeContext& node, const service::Result& result) {
-  if (const std::optional<Error> error = ResultError(node, result)) return *error;
+std::expected<T, Error> BodyOf(const NodeContext& node, const service::Result& result) {
+  if (const std::optional<Error> error = ResultError(node, result)) return std::unexpected(*error);
   return std::get<T>(result.body);
 }
 
 template <class T>
 struct Operation {
   service::Request request;
-  std::function<Expected<T>(const NodeContext&, const service::Result&)> finish;
+  std::function<std::expected<T, Error>(const NodeContext&, const service::Result&)> finish;
   std::optional<AuditedAction> action = {};  // only if `ActionOf` cannot describe the request
 
   // nullopt: it is not audited.
@@ -42,10 +42,10 @@ struct Namespace {
   Mode mode = Mode::kStrong;
 };
 // In this node's catalogue. Every protocol resolves a name here. Errors: NONAMESPACE, LOADING.
-Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name);
+std::expected<GroupId, Error> FindNamespace(const NodeContext& node, std::string_view name);
 // The adapter then submits service::AwaitCatalogue once, and looks again.
-inline bool IsUnknown(const Expected<GroupId>& found) {
-  return !found.ok() && found.error().code == ErrorCode::kNoNamespace;
+inline bool IsUnknown(const std::expected<GroupId, Error>& found) {
+  return !found && found.error().code == ErrorCode::kNoNamespace;
 }
 // Requires: this node's catalogue has it.
 Namespace NamespaceOf(const NodeContext& node, GroupId group);
@@ -53,19 +53,19 @@ std::vector<Namespace> ListNamespaces(const NodeContext& node);
 Operation<Inspection> Inspect(GroupId group);
 Operation<QuotaReply> SetQuota(GroupId group, Quota quota);
 // This node's replica, unless it is being repaired.
-Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group);
+std::expected<StateSummary, Error> FindReplica(const NodeContext& node, GroupId group);
 
 // ---- history.cc
 // This node's replica, once it is up to date.
 Operation<StateSummary> ReadReplica(GroupId group);
 // A lease that exists already is no error. Fails at once only below cluster version 3.
-Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
-                                                    std::span<const history::Step> request);
-Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
-                                                const history::Configure& retention);
+std::expected<Operation<service::Result>, Error> WriteToHistory(
+    const NodeContext& node, GroupId group, std::span<const history::Step> request);
+std::expected<Operation<service::Result>, Error> SetHistory(const NodeContext& node, GroupId group,
+                                                            const history::Configure& retention);
 
 // ---- cluster.cc
-Expected<MembershipStatus> ListMembers(const NodeContext& node);
+std::expected<MembershipStatus, Error> ListMembers(const NodeContext& node);
 // "?" if it is not known.
 std::string PeerAddressOf(const NodeContext& node, NodeId member);
 
@@ -82,7 +82,7 @@ enum class ClockResetKind : std::uint8_t {
   kPassTimestamps,  // cluster time jumps past this node's HLC timestamps
 };
 // The command that sets the calendar from this node's wall clock, if a majority's clocks agree with it.
-Expected<ClockReset> PlanClockReset(const NodeContext& node, ClockResetKind kind);
+std::expected<ClockReset, Error> PlanClockReset(const NodeContext& node, ClockResetKind kind);
 // Starts a transfer. Without a target, it is to this node, or away from it if it is the leader.
 std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target);
 

@@ -2,9 +2,9 @@
 
 namespace quorate::api {
 
-Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name) {
+std::expected<GroupId, Error> FindNamespace(const NodeContext& node, std::string_view name) {
   if (const std::optional<GroupId> group = node.view.FindNamespace(name)) return *group;
-  return CatalogueLoadingError(node).value_or(NoNamespaceError(name));
+  return std::unexpected(CatalogueLoadingError(node).value_or(NoNamespaceError(name)));
 }
 
 Namespace NamespaceOf(const NodeContext& node, GroupId group) {
@@ -25,11 +25,12 @@ Operation<QuotaReply> SetQuota(GroupId group, Quota quota) {
   return {service::LimitNamespace{group, quota}, BodyOf<QuotaReply>};
 }
 
-Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group) {
+std::expected<StateSummary, Error> FindReplica(const NodeContext& node, GroupId group) {
   const std::optional<GroupStatus> raft = node.view.StatusOf(group);
-  if (raft && raft->is_being_repaired) return RefusalError(node, group, Refusal::kLoading);
+  if (raft && raft->is_being_repaired)
+    return std::unexpected(RefusalError(node, group, Refusal::kLoading));
   if (const std::optional<StateSummary> state = node.view.StateOf(group)) return *state;
-  return RefusalError(node, group, Refusal::kNoReplica);
+  return std::unexpected(RefusalError(node, group, Refusal::kNoReplica));
 }
 
 }  // namespace quorate::api

@@ -131,23 +131,23 @@ std::optional<Error> SwitchOptionsError(const NodeContext& node,
 }
 
 Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request) {
-  return {
-      request,
-      [request](const NodeContext& node, const service::Result& result) -> Expected<SwitchReply> {
-        Expected<SwitchReply> reply = BodyOf<SwitchReply>(node, result);
-        if (!reply.ok() || !IsRefusal(reply->status)) return reply;
-        return SwitchRefusalError(node, request, reply->status);
-      }};
+  return {request,
+          [request](const NodeContext& node,
+                    const service::Result& result) -> std::expected<SwitchReply, Error> {
+            std::expected<SwitchReply, Error> reply = BodyOf<SwitchReply>(node, result);
+            if (!reply || !IsRefusal(reply->status)) return reply;
+            return std::unexpected(SwitchRefusalError(node, request, reply->status));
+          }};
 }
 
 Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
   const auto finish = [request](const NodeContext& node,
-                                const service::Result& result) -> Expected<Inspection> {
-    Expected<Inspection> seen = BodyOf<Inspection>(node, result);
-    if (!seen.ok() || seen->leader == NodeId()) return seen;
+                                const service::Result& result) -> std::expected<Inspection, Error> {
+    std::expected<Inspection, Error> seen = BodyOf<Inspection>(node, result);
+    if (!seen || seen->leader == NodeId()) return seen;
     const bool force = request.force && node.view.cluster_version() >= kClusterVersion6;
     if (const auto refusal = WhyRefused({request.mode, 0, request.absent, force}, seen->outlook))
-      return SwitchRefusalError(node, request, *refusal);
+      return std::unexpected(SwitchRefusalError(node, request, *refusal));
     return Without(*seen, request.absent);
   };
   return {service::InspectNamespace{request.group}, finish};
@@ -172,17 +172,20 @@ std::string SwitchAdvice(const NodeContext& node, const Inspection& seen) {
                       "; its unsent writes are applied or listed when it returns");
 }
 
-Expected<Operation<std::string>> ChangeFallback(const NodeContext& node, const FallbackOrder& order,
-                                                RunKind run) {
+std::expected<Operation<std::string>, Error> ChangeFallback(const NodeContext& node,
+                                                            const FallbackOrder& order,
+                                                            RunKind run) {
   const bool allows = order.action == FallbackAction::kAllow;
-  if (order.after_ms && !allows) return GenericError("a delay applies only to allowing fallback");
+  if (order.after_ms && !allows)
+    return std::unexpected(GenericError("a delay applies only to allowing fallback"));
   if (order.after_ms == 0U || order.after_ms > kMaxFallbackDelayMs)
-    return GenericError("invalid delay: expected 1 to 86400000 milliseconds");
+    return std::unexpected(GenericError("invalid delay: expected 1 to 86400000 milliseconds"));
   if (node.view.cluster_version() < kClusterVersion6)
-    return VersionError(node, kClusterVersion6, "fallback");
+    return std::unexpected(VersionError(node, kClusterVersion6, "fallback"));
   const auto finish = [order](const NodeContext& context,
-                              const service::Result& result) -> Expected<std::string> {
-    if (const std::optional<Error> error = FallbackError(context, order, result)) return *error;
+                              const service::Result& result) -> std::expected<std::string, Error> {
+    if (const std::optional<Error> error = FallbackError(context, order, result))
+      return std::unexpected(*error);
     return FallbackWarningOf(order.action);
   };
   using Change = Operation<std::string>;
@@ -193,19 +196,23 @@ Expected<Operation<std::string>> ChangeFallback(const NodeContext& node, const F
   return Change{service::ChangeFallback{order.group, allows, after}, finish};
 }
 
-Expected<Operation<std::uint64_t>> ClearLateWrites(const NodeContext& node, GroupId group,
-                                                   std::uint64_t listed, RunKind run) {
+std::expected<Operation<std::uint64_t>, Error> ClearLateWrites(const NodeContext& node,
+                                                               GroupId group, std::uint64_t listed,
+                                                               RunKind run) {
   if (node.view.cluster_version() < kClusterVersion6)
-    return VersionError(node, kClusterVersion6, "the late list");
-  const auto finish = [group, listed](const NodeContext& context,
-                                      const service::Result& result) -> Expected<std::uint64_t> {
-    if (const std::optional<Error> error = ResultError(context, result)) return *error;
+    return std::unexpected(VersionError(node, kClusterVersion6, "the late list"));
+  const auto finish = [group, listed](
+                          const NodeContext& context,
+                          const service::Result& result) -> std::expected<std::uint64_t, Error> {
+    if (const std::optional<Error> error = ResultError(context, result))
+      return std::unexpected(*error);
     if (const auto* const reply = std::get_if<LateReply>(&result.body)) {
       if (reply->status == LateStatus::kDone) return reply->cleared;
     } else if (const LateSummary late = context.view.LateOf(group); late.listed_total == listed) {
       return late.list_records;
     }
-    return NotAppliedError("the late list has changed since it was read; read it again");
+    return std::unexpected(
+        NotAppliedError("the late list has changed since it was read; read it again"));
   };
   using Clear = Operation<std::uint64_t>;
   if (run == RunKind::kReal) return Clear{service::ClearLateWrites{group, listed}, finish};

@@ -32,12 +32,14 @@ struct FallbackOrder {
   std::optional<std::uint64_t> after_ms = {};
 };
 // The result is a warning for the operator.
-Expected<Operation<std::string>> ChangeFallback(const NodeContext& node, const FallbackOrder& order,
-                                                RunKind run);
+std::expected<Operation<std::string>, Error> ChangeFallback(const NodeContext& node,
+                                                            const FallbackOrder& order,
+                                                            RunKind run);
 
 // `listed`: `ConflictReport::late_listed` of the first page that the operator read. The result is the number of records.
-Expected<Operation<std::uint64_t>> ClearLateWrites(const NodeContext& node, GroupId group,
-                                                   std::uint64_t listed, RunKind run);
+std::expected<Operation<std::uint64_t>, Error> ClearLateWrites(const NodeContext& node,
+                                                               GroupId group, std::uint64_t listed,
+                                                               RunKind run);
 
 // This node's view, with the leader's list of debtors if there is a leader.
 LateSummary LateSummaryOf(const NodeContext& node, GroupId group, const Inspection& seen);

@@ -192,7 +192,7 @@ std::optional<Mode> ParseMode(std::string_view word) {
 }
 
 std::optional<GroupId> FindNamespace(Call& call, std::string_view name) {
-  Expected<GroupId> group = api::FindNamespace(call.node(), name);
+  std::expected<GroupId, Error> group = api::FindNamespace(call.node(), name);
   if (api::IsUnknown(group) && call.AwaitCatalogue()) return std::nullopt;
   return ValueOrFail(call, std::move(group));
 }
@@ -320,7 +320,7 @@ void ClearLateWrites(Call& call, Arguments arguments) {
   if (!group) return;
   auto clear = api::ClearLateWrites(call.node(), *group, static_cast<std::uint64_t>(listed),
                                     only_checks ? api::RunKind::kDry : api::RunKind::kReal);
-  if (!clear.ok()) return call.Fail(clear.error());
+  if (!clear) return call.Fail(clear.error());
   Run(call, std::move(*clear), [](std::uint64_t records, ValueWriter& out) {
     out.Integer(static_cast<std::int64_t>(records));
   });
@@ -366,8 +366,8 @@ void ShowOrSetHistory(Call& call, Arguments arguments) {
   RunHistoryWrite(call, api::SetHistory(call.node(), *group, retention));
 }
 
-void RunHistoryWrite(Call& call, Expected<api::Operation<service::Result>> write) {
-  if (!write.ok()) return call.Fail(write.error());
+void RunHistoryWrite(Call& call, std::expected<api::Operation<service::Result>, Error> write) {
+  if (!write) return call.Fail(write.error());
   Run(call, std::move(*write), [](const service::Result&, ValueWriter& out) { out.Simple("OK"); });
 }
 

@@ -14,8 +14,8 @@ namespace quorate::text {
 
 // nullopt: it has replied with the error.
 template <class T>
-std::optional<T> ValueOrFail(Call& call, Expected<T> value) {
-  if (value.ok()) return std::move(*value);
+std::optional<T> ValueOrFail(Call& call, std::expected<T, Error> value) {
+  if (value) return std::move(*value);
   call.Fail(value.error());
   return std::nullopt;
 }
@@ -40,14 +40,14 @@ void Run(Call& call, api::Operation<T> operation, Format format) {
   call.Submit(std::move(operation.request),
               [&call, finish = std::move(operation.finish), format, audit](
                   const service::Result& result, ValueWriter& out) {
-                Expected<T> value = finish(call.node(), result);
-                if (audit) value.ok() ? audit->Finish(result) : audit->Fail(value.error());
-                if (!value.ok()) return call.WriteError(Reworded(value.error()), out);
+                std::expected<T, Error> value = finish(call.node(), result);
+                if (audit) value ? audit->Finish(result) : audit->Fail(value.error());
+                if (!value) return call.WriteError(Reworded(value.error()), out);
                 format(*value, out);
               });
 }
 // Replies OK if the operation succeeds.
-void RunHistoryWrite(Call& call, Expected<api::Operation<service::Result>> write);
+void RunHistoryWrite(Call& call, std::expected<api::Operation<service::Result>, Error> write);
 
 // One entry of a map.
 inline void WriteField(const char* name, std::string_view value, ValueWriter& out) {

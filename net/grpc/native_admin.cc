@@ -23,8 +23,8 @@ void RunOperation(Rpc& rpc, api::Operation<T> operation, const Then& then) {
   if (auto action = operation.Describe(rpc.node())) rpc.Audit(*std::move(action));
   AskOrFail(rpc, {}, std::move(operation.request),
             [&rpc, finish = std::move(operation.finish), then](const service::Result& result) {
-              Expected<T> value = finish(rpc.node(), result);
-              if (!value.ok()) return rpc.Fail(value.error());
+              std::expected<T, Error> value = finish(rpc.node(), result);
+              if (!value) return rpc.Fail(value.error());
               then(*value);
             });
 }
@@ -46,12 +46,12 @@ void RunSetHistory(Rpc& rpc, const history::Configure& retention,
   if (!group) return;
   auto write = api::SetHistory(rpc.node(), *group, retention);
   const bool is_strong = api::NamespaceOf(rpc.node(), *group).mode == Mode::kStrong;
-  if (!write.ok()) return rpc.Fail(is_strong ? HistoryNeedsUpgrade() : HistoryNeedsStrongMode());
+  if (!write) return rpc.Fail(is_strong ? HistoryNeedsUpgrade() : HistoryNeedsStrongMode());
   if (auto action = write->Describe(rpc.node())) rpc.Audit(*std::move(action));
   rpc.Ask({*group, Mode::kStrong}, std::move(write->request),
           [&rpc, finish = write->finish, then = std::move(then)](const service::Result& result) {
-            Expected<service::Result> done = finish(rpc.node(), result);
-            if (done.ok()) return then(*done);
+            std::expected<service::Result, Error> done = finish(rpc.node(), result);
+            if (done) return then(*done);
             const ErrorCode code = done.error().code;
             const bool is_eventual =
                 code == ErrorCode::kWrongMode || code == ErrorCode::kWrongEpoch;
@@ -244,7 +244,7 @@ void HandleConflicts(Rpc& rpc, const v1::ConflictsRequest& request) {
   auto list = api::ListConflicts(
       *group, request.cursor(),
       request.late_only() ? api::ConflictKinds::kLateOnly : api::ConflictKinds::kAll);
-  if (!list.ok()) return rpc.Fail(list.error());
+  if (!list) return rpc.Fail(list.error());
   RunOperation(rpc, std::move(*list),
                [&rpc](const api::Conflicts& conflicts) { rpc.Reply(ConflictsMessage(conflicts)); });
 }
@@ -254,7 +254,7 @@ void HandleClearLateWrites(Rpc& rpc, const v1::ClearLateWritesRequest& request) 
   if (!group) return;
   const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
   auto clear = api::ClearLateWrites(rpc.node(), *group, request.listed(), run);
-  if (!clear.ok()) return rpc.Fail(clear.error());
+  if (!clear) return rpc.Fail(clear.error());
   RunOperation(rpc, std::move(*clear), [&rpc](std::uint64_t records) {
     v1::ClearLateWritesResponse response;
     response.set_records(records);
@@ -277,7 +277,7 @@ void HandleFallback(Rpc& rpc, const v1::FallbackRequest& request) {
   if (request.has_after_ms()) order.after_ms = request.after_ms();
   const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
   auto change = api::ChangeFallback(rpc.node(), order, run);
-  if (!change.ok()) return rpc.Fail(change.error());
+  if (!change) return rpc.Fail(change.error());
   RunOperation(rpc, std::move(*change), [&rpc](const std::string& warning) {
     v1::FallbackResponse response;
     response.set_warning(warning);
@@ -364,8 +364,8 @@ void HandleFollowSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) { Fol
 // ---- the cluster ---------------------------------------------------------------------------------------
 
 void ReplyWithMembers(Rpc& rpc) {
-  Expected<MembershipStatus> membership = api::ListMembers(rpc.node());
-  if (!membership.ok()) return rpc.Fail(membership.error());
+  std::expected<MembershipStatus, Error> membership = api::ListMembers(rpc.node());
+  if (!membership) return rpc.Fail(membership.error());
   v1::MembersResponse response;
   for (const MembershipStatus::Member& one : membership->members) {
     v1::Member& member = *response.add_members();

@@ -23,8 +23,8 @@ std::optional<GroupId> GroupOf(const Rpc& rpc) {
 }
 
 std::optional<GroupId> FindGroup(Rpc& rpc) {
-  Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
-  if (group.ok()) return *group;
+  std::expected<GroupId, Error> group = api::FindNamespace(rpc.node(), rpc.name_space());
+  if (group) return *group;
   if (api::IsUnknown(group) && rpc.AwaitCatalogue()) return std::nullopt;
   Error error = group.error();
   if (error.code == ErrorCode::kNoNamespace)

@@ -67,12 +67,12 @@ void WriteAllToHistory(Session& call, GroupId group, const std::vector<history::
   const auto first_error = std::make_shared<std::optional<Error>>();
   for (const history::Steps& request : requests) {
     auto write = api::WriteToHistory(call.node(), group, request);
-    if (!write.ok()) return call.Fail(write.error());  // the first one, if any
+    if (!write) return call.Fail(write.error());  // the first one, if any
     call.Submit(std::move(write->request), [&call, first_error, finish = std::move(write->finish),
                                             is_last = &request == &requests.back()](
                                                const service::Result& result, ValueWriter& out) {
-      const Expected<service::Result> done = finish(call.node(), result);
-      if (!done.ok() && !*first_error) *first_error = done.error();
+      const std::expected<service::Result, Error> done = finish(call.node(), result);
+      if (!done && !*first_error) *first_error = done.error();
       if (!is_last) return;
       if (*first_error) return call.WriteError(**first_error, out);
       out.Simple("OK");
@@ -138,9 +138,9 @@ void RunNamespaceRestore(Session& call, Words words) {
   const auto audit = text::OpenAudit(call, begin.Describe(call.node()));
   call.Submit(std::move(begin.request), [&call, audit, finish = std::move(begin.finish)](
                                             const service::Result& result, ValueWriter& out) {
-    Expected<GroupId> group = finish(call.node(), result);
-    group.ok() ? audit->Succeed() : audit->Fail(group.error());
-    if (!group.ok()) return call.WriteError(group.error(), out);
+    std::expected<GroupId, Error> group = finish(call.node(), result);
+    group ? audit->Succeed() : audit->Fail(group.error());
+    if (!group) return call.WriteError(group.error(), out);
     const CatalogueStatus status = std::get<CatalogueReply>(result.body).status;
     out.Map(3);
     text::WriteField("id", group->value(), out);

@@ -77,7 +77,7 @@ class SimulatedEtcdServer final : public EtcdServer {
     const std::optional<StateSummary> state = node_.view.StateOf(kDefaultNamespace);
     auto operation = api::SetHistory(node_, kDefaultNamespace, {});
     // A new cluster first has to elect a leader and raise its version.
-    const bool is_possible = state && operation.ok();
+    const bool is_possible = state && operation.has_value();
     if (give_up_at_ == kNever) give_up_at_ = now + kMaxWaitForClusterVersion;
     is_open_ = (state && (state->standing.mode != Mode::kStrong || state->history() != nullptr)) ||
                (!is_possible && now >= give_up_at_);
