@@ -91,11 +91,6 @@ Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command) {
 }
 
 std::expected<ClockReset, Error> PlanClockReset(const NodeContext& node, ClockResetKind kind) {
-  if (node.view.cluster_version() < kClusterVersion2) {
-    return std::unexpected(GenericError(
-        "CLUSTER.RESETCLOCK requires cluster version 2, and the cluster is at version 1; "
-        "upgrade and start every member"));
-  }
   std::optional<ClockReset> reset = node.view.PlanClockReset();
   if (!reset)
     return std::unexpected(Error(ErrorCode::kClusterDown,

@@ -20,7 +20,6 @@ inline std::string VersionText(const Version& version) {
 }
 
 // Writes the key, unless a version is expected and the key has another. `put`: a PutOp or a LeasedPutOp.
-// engine/kv/v1/translate.h recognizes this shape, so it works with members of every release.
 service::Execute PutWithVersion(const auto& put, const std::optional<Version>& expected) {
   service::Execute write{.txn = {}, .shows_versions = true};
   write.txn.Add(put);

@@ -108,22 +108,6 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
       return Error(ErrorCode::kTryAgain,
                    "CONTENTION: not applied: other clients kept changing the same keys; retry "
                    "later");
-    case service::Failure::kPartlyApplied:
-      return Error(
-          ErrorCode::kInDoubt,
-          absl::StrCat(in, ": some of the keys may have been deleted; repeat the command"));
-    case service::Failure::kNeedsUpgrade:
-      return Error(ErrorCode::kTryAgain,
-                   "UPGRADE: not applied: this command needs cluster version 3; finish "
-                   "upgrading all members");
-    case service::Failure::kNeedsVersion4:
-      return Error(ErrorCode::kTryAgain,
-                   "UPGRADE: not applied: this command needs cluster version 4; finish "
-                   "upgrading all members");
-    case service::Failure::kNeedsVersion6:
-      return Error(ErrorCode::kTryAgain,
-                   "UPGRADE: not applied: this command needs cluster version 6; finish "
-                   "upgrading all members");
     case service::Failure::kRestoring:
       return RestoringError();
     case service::Failure::kRestoreEnded:
@@ -144,17 +128,6 @@ std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const 
   if (summary.writes && raft && raft->mode == Mode::kEventual) return std::nullopt;
   return Error(ErrorCode::kTooBig,
                "not applied: " + ExceededText(*limit, node.settings.engine.kv.txn_sizes()));
-}
-
-Error VersionError(const NodeContext& node, ClusterVersion needed, const char* feature) {
-  if (!node.view.HasMemberBelow(needed))
-    return Error(ErrorCode::kTryAgain,
-                 absl::StrCat("not applied: the cluster has not reached version ", needed.value(),
-                              " yet; retry shortly"));
-  return GenericError(
-      absl::StrCat(feature, " requires cluster version ", needed.value(),
-                   ", and the cluster is at version ", node.view.cluster_version().value(),
-                   "; upgrade and start every member, and check max_cluster_version"));
 }
 
 Error RestoringError() {
@@ -285,16 +258,11 @@ std::string ShownText(std::string_view text) {
 
 std::string LimitsText(const NodeContext& node) {
   const KvLimits& limits = node.settings.engine.kv;
-  std::string text =
-      absl::StrCat("the limits are ", limits.max_key_bytes, " bytes per key, ",
-                   limits.max_value_bytes, " bytes per value, and per command or transaction ",
-                   limits.max_txn_operations, " keys and conditions, ", limits.max_txn_bytes,
-                   " bytes sent, ", kTxnReplyFactor * limits.max_txn_bytes, " returned and ",
-                   kTxnReadFactor * limits.max_txn_bytes, " of stored values touched");
-  if (node.view.cluster_version() >= kClusterVersion3) return text;
-  return absl::StrCat(text, "; until every member is upgraded, strong transactions are limited to ",
-                      limits.max_batch_operations, " writes and ", limits.max_batch_bytes,
-                      " bytes");
+  return absl::StrCat("the limits are ", limits.max_key_bytes, " bytes per key, ",
+                      limits.max_value_bytes, " bytes per value, and per command or transaction ",
+                      limits.max_txn_operations, " keys and conditions, ", limits.max_txn_bytes,
+                      " bytes sent, ", kTxnReplyFactor * limits.max_txn_bytes, " returned and ",
+                      kTxnReadFactor * limits.max_txn_bytes, " of stored values touched");
 }
 
 std::string ExceededText(SizeLimit limit, const SizeLimits& sizes) {

@@ -21,10 +21,8 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
 // For KV.GET, KV.PUT and the native Get, Put and Delete. The service would refuse the transaction too, but their released
 // error names the namespace only for an eventual write. nullopt: it is to be submitted.
 std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn);
-// Requires: it is not kOk.
-// The cluster is below the version that `feature` needs. It is temporary if all members support that version.
-Error VersionError(const NodeContext& node, ClusterVersion needed, const char* feature);
 Error RestoringError();
+// Requires: it is not kOk.
 Error HistoryError(history::Status status);
 // nullopt if the command succeeded.
 std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueCommand& command);

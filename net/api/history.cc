@@ -44,22 +44,18 @@ Operation<StateSummary> ReadReplica(GroupId group) {
           }};
 }
 
-std::expected<Operation<service::Result>, Error> WriteToHistory(
-    const NodeContext& node, GroupId group, std::span<const history::Step> request) {
-  if (node.view.cluster_version() < kClusterVersion3)
-    return std::unexpected(VersionError(node, kClusterVersion3, "a history"));
-  return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
-                                                     .scope = service::Scope{group, Mode::kStrong}},
-                                    FinishHistoryWrite};
+Operation<service::Result> WriteToHistory(GroupId group, std::span<const history::Step> request) {
+  return {service::Execute{.txn = {HistoryOpOf(request)},
+                           .scope = service::Scope{group, Mode::kStrong}},
+          FinishHistoryWrite};
 }
 
-std::expected<Operation<service::Result>, Error> SetHistory(const NodeContext& node, GroupId group,
-                                                            const history::Configure& retention) {
+Operation<service::Result> SetHistory(const NodeContext& node, GroupId group,
+                                      const history::Configure& retention) {
   const history::Step step = retention;
-  std::expected<Operation<service::Result>, Error> write = WriteToHistory(node, group, {&step, 1});
-  if (write)
-    write->action =
-        HistoryAction(NameOfSpace(node, group), retention.max_revisions, retention.max_bytes);
+  Operation<service::Result> write = WriteToHistory(group, {&step, 1});
+  write.action =
+      HistoryAction(NameOfSpace(node, group), retention.max_revisions, retention.max_bytes);
   return write;
 }
 

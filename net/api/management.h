@@ -58,11 +58,10 @@ std::expected<StateSummary, Error> FindReplica(const NodeContext& node, GroupId 
 // ---- history.cc
 // This node's replica, once it is up to date.
 Operation<StateSummary> ReadReplica(GroupId group);
-// A lease that exists already is no error. Fails at once only below cluster version 3.
-std::expected<Operation<service::Result>, Error> WriteToHistory(
-    const NodeContext& node, GroupId group, std::span<const history::Step> request);
-std::expected<Operation<service::Result>, Error> SetHistory(const NodeContext& node, GroupId group,
-                                                            const history::Configure& retention);
+// A lease that exists already is no error.
+Operation<service::Result> WriteToHistory(GroupId group, std::span<const history::Step> request);
+Operation<service::Result> SetHistory(const NodeContext& node, GroupId group,
+                                      const history::Configure& retention);
 
 // ---- cluster.cc
 std::expected<MembershipStatus, Error> ListMembers(const NodeContext& node);

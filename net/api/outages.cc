@@ -114,8 +114,7 @@ std::string FallbackWarningOf(FallbackAction action) {
 
 }  // namespace
 
-std::optional<Error> SwitchOptionsError(const NodeContext& node,
-                                        const service::SwitchNamespace& request) {
+std::optional<Error> SwitchOptionsError(const service::SwitchNamespace& request) {
   if (request.force && request.mode == Mode::kStrong)
     return GenericError(
         "only a switch to eventual can be forced; one to strong can go without members");
@@ -125,8 +124,6 @@ std::optional<Error> SwitchOptionsError(const NodeContext& node,
   if (request.absent.size() > kMaxAbsentees) return GenericError("too many nodes to leave out");
   if (Contains(request.absent, NodeId()))
     return GenericError("invalid node ID: expected numbers from 1 to 4294967295, such as 3 or 4,5");
-  if (node.view.cluster_version() < kClusterVersion6)
-    return VersionError(node, kClusterVersion6, "a switch without a member");
   return std::nullopt;
 }
 
@@ -145,18 +142,17 @@ Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request) {
                                 const service::Result& result) -> std::expected<Inspection, Error> {
     std::expected<Inspection, Error> seen = BodyOf<Inspection>(node, result);
     if (!seen || seen->leader == NodeId()) return seen;
-    const bool force = request.force && node.view.cluster_version() >= kClusterVersion6;
-    if (const auto refusal = WhyRefused({request.mode, 0, request.absent, force}, seen->outlook))
+    if (const auto refusal =
+            WhyRefused({request.mode, 0, request.absent, request.force}, seen->outlook))
       return std::unexpected(SwitchRefusalError(node, request, *refusal));
     return Without(*seen, request.absent);
   };
   return {service::InspectNamespace{request.group}, finish};
 }
 
-std::string SwitchAdvice(const NodeContext& node, const Inspection& seen) {
+std::string SwitchAdvice(const Inspection& seen) {
   const SwitchOutlook& outlook = seen.outlook;
-  // Below cluster version 6 the leader reports no members.
-  const NodeSet away = outlook.voters.empty() ? node.view.UnavailableMembers() : outlook.away;
+  const NodeSet& away = outlook.away;
   if (seen.leader == NodeId() || away.empty()) return "";
   const bool can_leave_out = !outlook.guards.has_history && !outlook.guards.is_late_list_full &&
                              !CheckAbsentees(away, outlook.voters, outlook.learners);
@@ -172,16 +168,13 @@ std::string SwitchAdvice(const NodeContext& node, const Inspection& seen) {
                       "; its unsent writes are applied or listed when it returns");
 }
 
-std::expected<Operation<std::string>, Error> ChangeFallback(const NodeContext& node,
-                                                            const FallbackOrder& order,
+std::expected<Operation<std::string>, Error> ChangeFallback(const FallbackOrder& order,
                                                             RunKind run) {
   const bool allows = order.action == FallbackAction::kAllow;
   if (order.after_ms && !allows)
     return std::unexpected(GenericError("a delay applies only to allowing fallback"));
   if (order.after_ms == 0U || order.after_ms > kMaxFallbackDelayMs)
     return std::unexpected(GenericError("invalid delay: expected 1 to 86400000 milliseconds"));
-  if (node.view.cluster_version() < kClusterVersion6)
-    return std::unexpected(VersionError(node, kClusterVersion6, "fallback"));
   const auto finish = [order](const NodeContext& context,
                               const service::Result& result) -> std::expected<std::string, Error> {
     if (const std::optional<Error> error = FallbackError(context, order, result))
@@ -196,11 +189,7 @@ std::expected<Operation<std::string>, Error> ChangeFallback(const NodeContext& n
   return Change{service::ChangeFallback{order.group, allows, after}, finish};
 }
 
-std::expected<Operation<std::uint64_t>, Error> ClearLateWrites(const NodeContext& node,
-                                                               GroupId group, std::uint64_t listed,
-                                                               RunKind run) {
-  if (node.view.cluster_version() < kClusterVersion6)
-    return std::unexpected(VersionError(node, kClusterVersion6, "the late list"));
+Operation<std::uint64_t> ClearLateWrites(GroupId group, std::uint64_t listed, RunKind run) {
   const auto finish = [group, listed](
                           const NodeContext& context,
                           const service::Result& result) -> std::expected<std::uint64_t, Error> {
@@ -214,13 +203,12 @@ std::expected<Operation<std::uint64_t>, Error> ClearLateWrites(const NodeContext
     return std::unexpected(
         NotAppliedError("the late list has changed since it was read; read it again"));
   };
-  using Clear = Operation<std::uint64_t>;
-  if (run == RunKind::kReal) return Clear{service::ClearLateWrites{group, listed}, finish};
+  if (run == RunKind::kReal) return {service::ClearLateWrites{group, listed}, finish};
   // The read needs a quorum too, and brings this replica up to date.
-  return Clear{service::Execute{.txn = {GetOp{"late", false}},
-                                .consistency = service::Consistency::kQuorum,
-                                .scope = service::Scope{group}},
-               finish};
+  return {service::Execute{.txn = {GetOp{"late", false}},
+                           .consistency = service::Consistency::kQuorum,
+                           .scope = service::Scope{group}},
+          finish};
 }
 
 LateSummary LateSummaryOf(const NodeContext& node, GroupId group, const Inspection& seen) {

@@ -18,12 +18,11 @@ inline constexpr const char* kFallbackWarning =
 inline constexpr std::size_t kMaxAbsentees = 64;  // bounds the work of parsing a request
 
 // Checks the options that do not depend on the namespace.
-std::optional<Error> SwitchOptionsError(const NodeContext& node,
-                                        const service::SwitchNamespace& request);
+std::optional<Error> SwitchOptionsError(const service::SwitchNamespace& request);
 Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request);
 Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request);
 // What unreachable members mean for a switch to the other mode. It may be empty.
-std::string SwitchAdvice(const NodeContext& node, const Inspection& seen);
+std::string SwitchAdvice(const Inspection& seen);
 
 enum class FallbackAction : std::uint8_t { kAllow, kDeny, kStart };
 struct FallbackOrder {
@@ -32,14 +31,11 @@ struct FallbackOrder {
   std::optional<std::uint64_t> after_ms = {};
 };
 // The result is a warning for the operator.
-std::expected<Operation<std::string>, Error> ChangeFallback(const NodeContext& node,
-                                                            const FallbackOrder& order,
+std::expected<Operation<std::string>, Error> ChangeFallback(const FallbackOrder& order,
                                                             RunKind run);
 
 // `listed`: `ConflictReport::late_listed` of the first page that the operator read. The result is the number of records.
-std::expected<Operation<std::uint64_t>, Error> ClearLateWrites(const NodeContext& node,
-                                                               GroupId group, std::uint64_t listed,
-                                                               RunKind run);
+Operation<std::uint64_t> ClearLateWrites(GroupId group, std::uint64_t listed, RunKind run);
 
 // This node's view, with the leader's list of debtors if there is a leader.
 LateSummary LateSummaryOf(const NodeContext& node, GroupId group, const Inspection& seen);

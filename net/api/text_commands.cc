@@ -96,7 +96,7 @@ void WriteInspection(const NodeContext& node, GroupId group, const Inspection& s
   const SwitchOutlook& outlook = seen.outlook;
   const bool is_restoring = node.view.IsRestoring(group);
   const LateSummary late = api::LateSummaryOf(node, group, seen);
-  const std::string advice = api::SwitchAdvice(node, seen);
+  const std::string advice = api::SwitchAdvice(seen);
   const bool optional_fields[] = {
       seen.figures.has_value(), is_restoring, !outlook.now.absent.empty(),
       !advice.empty(),          late.is_used, late.involves_fallback()};
@@ -260,7 +260,7 @@ void SwitchMode(Call& call, Arguments arguments) {
           GenericError("EPOCH is out of range: expected a number from 0 to 4294967295"));
     request.epoch = static_cast<std::uint32_t>(*number);
   }
-  if (const auto error = api::SwitchOptionsError(call.node(), request)) return call.Fail(*error);
+  if (const auto error = api::SwitchOptionsError(request)) return call.Fail(*error);
   const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
   if (!group) return;
   request.group = *group;
@@ -300,7 +300,7 @@ void ChangeFallback(Call& call, Arguments arguments) {
   const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
   if (!group) return;
   order.group = *group;
-  auto change = ValueOrFail(call, api::ChangeFallback(call.node(), order, run));
+  auto change = ValueOrFail(call, api::ChangeFallback(order, run));
   if (!change) return;
   Run(call, *std::move(change), [&call](const std::string& warning, ValueWriter& out) {
     out.Map(2);
@@ -318,12 +318,11 @@ void ClearLateWrites(Call& call, Arguments arguments) {
                      "list's first page"));
   const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
   if (!group) return;
-  auto clear = api::ClearLateWrites(call.node(), *group, static_cast<std::uint64_t>(listed),
-                                    only_checks ? api::RunKind::kDry : api::RunKind::kReal);
-  if (!clear) return call.Fail(clear.error());
-  Run(call, std::move(*clear), [](std::uint64_t records, ValueWriter& out) {
-    out.Integer(static_cast<std::int64_t>(records));
-  });
+  const auto run = only_checks ? api::RunKind::kDry : api::RunKind::kReal;
+  Run(call, api::ClearLateWrites(*group, static_cast<std::uint64_t>(listed), run),
+      [](std::uint64_t records, ValueWriter& out) {
+        out.Integer(static_cast<std::int64_t>(records));
+      });
 }
 
 void ShowOrSetQuota(Call& call, Arguments arguments) {
@@ -366,9 +365,8 @@ void ShowOrSetHistory(Call& call, Arguments arguments) {
   RunHistoryWrite(call, api::SetHistory(call.node(), *group, retention));
 }
 
-void RunHistoryWrite(Call& call, std::expected<api::Operation<service::Result>, Error> write) {
-  if (!write) return call.Fail(write.error());
-  Run(call, std::move(*write), [](const service::Result&, ValueWriter& out) { out.Simple("OK"); });
+void RunHistoryWrite(Call& call, api::Operation<service::Result> write) {
+  Run(call, std::move(write), [](const service::Result&, ValueWriter& out) { out.Simple("OK"); });
 }
 
 // ---- the cluster ---------------------------------------------------------------------------------------

@@ -47,7 +47,7 @@ void Run(Call& call, api::Operation<T> operation, Format format) {
               });
 }
 // Replies OK if the operation succeeds.
-void RunHistoryWrite(Call& call, std::expected<api::Operation<service::Result>, Error> write);
+void RunHistoryWrite(Call& call, api::Operation<service::Result> write);
 
 // One entry of a map.
 inline void WriteField(const char* name, std::string_view value, ValueWriter& out) {

@@ -11,12 +11,10 @@ namespace {
 // etcd has no such limits, so no client expects a particular text.
 Status OverLimit(const Rpc& rpc) {
   const KvLimits& kv = rpc.node().settings.engine.kv;
-  const bool has_large_ranges = rpc.node().view.cluster_version() >= kClusterVersion4;
   Status status = TooLarge();
   absl::StrAppend(&status.message, ": the ranges of a request may hold ",
-                  kv.max_txn_operations * (has_large_ranges ? history::kRangeKeysFactor : 1),
-                  " keys if it writes, ", kv.max_txn_operations,
-                  " in the compares of one that only reads, and ",
+                  kv.max_txn_operations * history::kRangeKeysFactor, " keys if it writes, ",
+                  kv.max_txn_operations, " in the compares of one that only reads, and ",
                   kTxnReadFactor * kv.max_txn_bytes >> 20, " MiB of values; a write may return ",
                   kTxnReplyFactor * kv.max_txn_bytes >> 20, " MiB; use smaller ranges");
   return status;
@@ -43,14 +41,12 @@ bool FollowsDroppedNamespace(const NodeView& view, GroupId group) {
 // each adds to the reported term:
 // 1. The namespace is dropped and created again. The new one has a higher ID, and follows a dropped one.
 // 2. An older copy is restored. The history then restarts at a revision that rises with the time.
-// Below cluster version 7 nothing is added, because members of earlier releases would then look stale.
 // From version 8 on, the random part of a term is left out, because a later restore may draw a lower one.
 std::uint64_t ReportedTerm(const NodeView& view, GroupId group, Term term) {
   constexpr std::uint64_t kRevisionsPerTerm = 1000;  // so a restart adds 100 terms for each second
   constexpr std::uint64_t kTermsPerNamespace = 10'000'000'000'000;  // more than any restart adds
   constexpr std::uint64_t kEarlierTerms = std::uint64_t{1} << 32;   // more than version 7 reached
   std::uint64_t reported = term.value();
-  if (view.cluster_version() < kClusterVersion7) return reported;
   if (view.cluster_version() >= kClusterVersion8) reported = reported / kTermStride + kEarlierTerms;
   if (FollowsDroppedNamespace(view, group)) reported += group.value() * kTermsPerNamespace;
   if (const std::optional<StateSummary> state = view.StateOf(group); state && state->stored_history)
@@ -73,9 +69,7 @@ Status StatusOfFailure(const Rpc& rpc, const service::Result& result, bool write
   // The service has lost the revision of a long read between two pages.
   if (refusal == Refusal::kBehind) return StatusOf(rpc, history::Status::kCompacted);
   if (refusal == Refusal::kTooBig) return writes ? TooLarge() : ResponseTooLarge();
-  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch ||
-      refusal == Refusal::kMalformed)
-    return NoHistory(rpc);
+  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch) return NoHistory(rpc);
   return ToStatus(
       ResultError(rpc.node(), result).value_or(RefusalError(rpc.node(), result.group, refusal)));
 }

@@ -45,11 +45,9 @@ void RunSetHistory(Rpc& rpc, const history::Configure& retention,
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   auto write = api::SetHistory(rpc.node(), *group, retention);
-  const bool is_strong = api::NamespaceOf(rpc.node(), *group).mode == Mode::kStrong;
-  if (!write) return rpc.Fail(is_strong ? HistoryNeedsUpgrade() : HistoryNeedsStrongMode());
-  if (auto action = write->Describe(rpc.node())) rpc.Audit(*std::move(action));
-  rpc.Ask({*group, Mode::kStrong}, std::move(write->request),
-          [&rpc, finish = write->finish, then = std::move(then)](const service::Result& result) {
+  if (auto action = write.Describe(rpc.node())) rpc.Audit(*std::move(action));
+  rpc.Ask({*group, Mode::kStrong}, std::move(write.request),
+          [&rpc, finish = write.finish, then = std::move(then)](const service::Result& result) {
             std::expected<service::Result, Error> done = finish(rpc.node(), result);
             if (done) return then(*done);
             const ErrorCode code = done.error().code;
@@ -199,7 +197,7 @@ void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
 
 void ReplyToCheck(Rpc& rpc, const Inspection& seen) {
   v1::SwitchStatus status = SwitchStatusOf(seen);
-  status.set_advice(api::SwitchAdvice(rpc.node(), seen));
+  status.set_advice(api::SwitchAdvice(seen));
   rpc.Reply(status);
 }
 
@@ -253,13 +251,12 @@ void HandleClearLateWrites(Rpc& rpc, const v1::ClearLateWritesRequest& request) 
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
-  auto clear = api::ClearLateWrites(rpc.node(), *group, request.listed(), run);
-  if (!clear) return rpc.Fail(clear.error());
-  RunOperation(rpc, std::move(*clear), [&rpc](std::uint64_t records) {
-    v1::ClearLateWritesResponse response;
-    response.set_records(records);
-    rpc.Reply(response);
-  });
+  RunOperation(rpc, api::ClearLateWrites(*group, request.listed(), run),
+               [&rpc](std::uint64_t records) {
+                 v1::ClearLateWritesResponse response;
+                 response.set_records(records);
+                 rpc.Reply(response);
+               });
 }
 
 void HandleFallback(Rpc& rpc, const v1::FallbackRequest& request) {
@@ -276,7 +273,7 @@ void HandleFallback(Rpc& rpc, const v1::FallbackRequest& request) {
   order.group = *group;
   if (request.has_after_ms()) order.after_ms = request.after_ms();
   const auto run = request.check() ? api::RunKind::kDry : api::RunKind::kReal;
-  auto change = api::ChangeFallback(rpc.node(), order, run);
+  auto change = api::ChangeFallback(order, run);
   if (!change) return rpc.Fail(change.error());
   RunOperation(rpc, std::move(*change), [&rpc](const std::string& warning) {
     v1::FallbackResponse response;
@@ -303,7 +300,7 @@ std::optional<service::SwitchNamespace> SwitchOf(Rpc& rpc, const v1::StartSwitch
   for (const std::uint32_t node : request.without()) {
     if (wanted.absent.size() <= api::kMaxAbsentees) Insert(wanted.absent, NodeId(node));
   }
-  if (const std::optional<Error> error = mode ? api::SwitchOptionsError(rpc.node(), wanted)
+  if (const std::optional<Error> error = mode ? api::SwitchOptionsError(wanted)
                                               : GenericError("mode must be STRONG or EVENTUAL")) {
     rpc.Fail(*error);
     return std::nullopt;

@@ -166,25 +166,12 @@ void RunWithOptions(Rpc& rpc, const Request& request, service::Execute execute,
   AskOrFail(rpc, *scope, std::move(execute), std::move(then));
 }
 
-// Unlike a LeasedPutOp, it works below cluster version 4.
-void PutInHistory(Rpc& rpc, const v1::PutRequest& request) {
-  const history::Step step = history::Write{request.key(), request.value(), request.lease()};
-  AskHistory(rpc, {&step, 1}, false, [&rpc](const service::Result& result, auto& /*step*/) {
-    v1::PutResponse response;
-    Fill(result, *response.mutable_header());
-    response.set_written(true);
-    rpc.Reply(response);
-  });
-}
-
 void HandlePut(Rpc& rpc, const v1::PutRequest& request) {
   const std::int64_t lease = request.lease();
   if (lease != 0) {
     if (request.ttl_ms() != 0) return rpc.Fail(GenericError(kLeaseWithTtl));
     if (request.require_mode() == v1::EVENTUAL)
       return rpc.Fail({ErrorCode::kWrongMode, "leases need a strong namespace"});
-    if (!request.has_if_version() && request.options().ByteSizeLong() == 0)
-      return PutInHistory(rpc, request);
   }
   if (request.ttl_ms() > kMaxTtlMs) return rpc.Fail(GenericError(kTtlTooLong));
   std::optional<Version> expected;

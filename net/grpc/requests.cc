@@ -72,7 +72,6 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
         if (done) return rpc.Fail(HistoryError(done->status));
         if (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode)
           return rpc.Fail(HistoryNeedsStrongMode());
-        if (refusal == Refusal::kMalformed) return rpc.Fail(HistoryNeedsUpgrade());
         rpc.Fail(
             ResultError(rpc.node(), result).value_or(HistoryError(history::Status::kMalformed)));
       });

@@ -22,9 +22,6 @@ void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
 inline Error HistoryNeedsStrongMode() {
   return {ErrorCode::kWrongMode, "revisions and leases need a strong namespace"};
 }
-inline Error HistoryNeedsUpgrade() {
-  return {ErrorCode::kNoHistory, "a history needs cluster version 3; upgrade every member"};
-}
 
 // The result of a request to a history. nullopt: it is not done, or was refused for its size or the quota.
 std::optional<history::Result> TakeHistoryResult(service::Result& result);

@@ -66,11 +66,10 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
 void WriteAllToHistory(Session& call, GroupId group, const std::vector<history::Steps>& requests) {
   const auto first_error = std::make_shared<std::optional<Error>>();
   for (const history::Steps& request : requests) {
-    auto write = api::WriteToHistory(call.node(), group, request);
-    if (!write) return call.Fail(write.error());  // the first one, if any
-    call.Submit(std::move(write->request), [&call, first_error, finish = std::move(write->finish),
-                                            is_last = &request == &requests.back()](
-                                               const service::Result& result, ValueWriter& out) {
+    auto write = api::WriteToHistory(group, request);
+    call.Submit(std::move(write.request), [&call, first_error, finish = std::move(write.finish),
+                                           is_last = &request == &requests.back()](
+                                              const service::Result& result, ValueWriter& out) {
       const std::expected<service::Result, Error> done = finish(call.node(), result);
       if (!done && !*first_error) *first_error = done.error();
       if (!is_last) return;
@@ -123,8 +122,6 @@ void RunNamespaceRestore(Session& call, Words words) {
                          out.Simple("OK");
                        });
   }
-  if (call.node().view.cluster_version() < kClusterVersion4)
-    return call.Fail(VersionError(call.node(), kClusterVersion4, "NS.RESTORE"));
   if (ends) {
     return text::Run(call, api::ChangeCatalogue(EndRestore{restore}),
                      [&call](GroupId, ValueWriter& out) {
@@ -194,8 +191,6 @@ void RunBackupImport(Session& call, Words words) {
 }
 
 void RunBackupAge(Session& call, Words words) {
-  if (call.node().view.cluster_version() < kClusterVersion4)
-    return call.Fail(VersionError(call.node(), kClusterVersion4, "BACKUP.AGE"));
   const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kHistory, words[1]);
   if (!page || !page->rows.empty()) return call.Error(kMalformedPage);
   std::vector<history::Steps> requests;

@@ -31,8 +31,7 @@ class NamespaceFlush {
     const std::optional<StateSummary> state = call_->node().view.StateOf(groups_.back());
     const bool is_atomic = state && state->standing.mode == Mode::kStrong &&
                            state->stored_rows <= kMaxAtomicFlush.rows &&
-                           state->size.bytes <= kMaxAtomicFlush.bytes &&
-                           call_->node().view.cluster_version() >= kClusterVersion3;
+                           state->size.bytes <= kMaxAtomicFlush.bytes;
     if (!is_atomic) return BeginPages();
     Submit({DeleteRangeOp{}},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {

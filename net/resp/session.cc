@@ -20,8 +20,7 @@ constexpr std::size_t kKeptWords = 1024;
 constexpr std::size_t kMaxRunCommandBytes = 8 << 10;  // a larger one would gain little
 
 // The only limit that `command` can still exceed if its arguments are within all of them.
-std::optional<SizeLimit> LimitOnStoredValues(const NodeContext& node, const CommandInfo* command) {
-  if (node.view.cluster_version() < kClusterVersion3) return std::nullopt;  // lower limits apply
+std::optional<SizeLimit> LimitOnStoredValues(const CommandInfo* command) {
   if (command == FindCommand("append")) return SizeLimit::kValue;
   if (command == FindCommand("mget")) return SizeLimit::kBytesReturned;
   return std::nullopt;
@@ -417,8 +416,7 @@ void Session::Format(const Pending& pending, const service::Result& result, std:
     return out.Error(error->message());
   const bool is_good_run = result.txns > 1 && std::holds_alternative<TxnResult>(result.body);
   if (const auto error = is_good_run ? std::nullopt : ResultError(node(), result))
-    return out.Error(
-        NamingLimit(node(), *error, LimitOnStoredValues(node(), pending.command)).message());
+    return out.Error(NamingLimit(node(), *error, LimitOnStoredValues(pending.command)).message());
   const auto& txn = std::get<TxnResult>(result.body);
   if (pending.procedure == nullptr) {
     const OpResults ops = is_good_run ? OpResults(txn.results).subspan(position, 1) : txn.results;

@@ -96,7 +96,7 @@ constexpr CommandInfo kCommands[] = {
      RunClusterReplace},
     {"cluster.resetclock", -1, kAdmin, kNoKeys, "[FORCE]",
      "Recovers from a wrong cluster time: declares the members' wall clocks correct. Keys keep "
-     "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2. "
+     "their remaining TTL. Returns the correction in milliseconds. "
      "FORCE also moves cluster time past this node's future timestamps, so keys and locks of all "
      "namespaces expire early.",
      RunClusterResetClock},

@@ -75,9 +75,7 @@ class SimulatedEtcdServer final : public EtcdServer {
     if (is_open_) return false;
     const MonoTime now = node_.now.mono;
     const std::optional<StateSummary> state = node_.view.StateOf(kDefaultNamespace);
-    auto operation = api::SetHistory(node_, kDefaultNamespace, {});
-    // A new cluster first has to elect a leader and raise its version.
-    const bool is_possible = state && operation.has_value();
+    const bool is_possible = state.has_value();  // a new cluster first has to elect a leader
     if (give_up_at_ == kNever) give_up_at_ = now + kMaxWaitForClusterVersion;
     is_open_ = (state && (state->standing.mode != Mode::kStrong || state->history() != nullptr)) ||
                (!is_possible && now >= give_up_at_);
@@ -88,7 +86,7 @@ class SimulatedEtcdServer final : public EtcdServer {
     if (is_open_) return false;
     retry_history_at_ = now + kHistoryRetryInterval;
     configuring_ = node_.service.Open();
-    node_.service.Submit(*configuring_, std::move((*operation).request));
+    node_.service.Submit(*configuring_, api::SetHistory(node_, kDefaultNamespace, {}).request);
     return true;
   }
 

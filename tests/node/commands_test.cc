@@ -442,8 +442,7 @@ TEST(Commands, OfAWebPageEndTheConnection) {
   EXPECT_TRUE(talk.session().has_ended());
 }
 
-// At cluster version 1 each of these is sent as an older command of the state machine.
-TEST(Commands, ReplyTheSameInATransactionAndAtClusterVersion1) {
+TEST(Commands, ReplyTheSameInATransaction) {
   const std::vector<Line> lines = {
       {"SET", "a", "5"},
       {"GET", "a"},
@@ -470,7 +469,7 @@ TEST(Commands, ReplyTheSameInATransactionAndAtClusterVersion1) {
       {"SET", "a", "1", "NX", "XX"},
       {"GET", "h"},
   };
-  TestClient short_way(AtClusterVersion1());
+  TestClient short_way;
   TestClient long_way;
   for (const Line& line : lines) {
     ASSERT_NE(FindCommand(line[0])->translate, nullptr) << line[0];

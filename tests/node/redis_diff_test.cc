@@ -130,7 +130,7 @@ rc::Gen<std::string> Position() {
   return rc::gen::element<std::string>("0", "1", "3", "20", "-1", "-2", "-30", "x");
 }
 
-// These run as procedures, which need cluster version 3.
+// These run as procedures.
 rc::Gen<Line> AnyComputedLine() {
   const auto script = rc::gen::element<std::string>(
       "return redis.call('INCR', KEYS[1])", "return redis.pcall('INCRBYFLOAT', KEYS[1], ARGV[1])",
@@ -157,13 +157,12 @@ rc::Gen<Line> AnyComputedLine() {
       Words("FLUSHDB", Maybe({"ASYNC", "nix"})));
 }
 
-rc::Gen<Line> AnyLine(bool has_procedures) {
+rc::Gen<Line> AnyLine() {
   const auto reads = rc::gen::oneOf(
       Words("TOUCH", Key(), Key()), Words("GETRANGE", Key(), Position(), Position()),
       Words("GETBIT", Key(), Position()), Words("BITCOUNT", Key(), Maybe({"1"})),
       Words("BITCOUNT", Key(), Position(), Position(), Maybe({"BIT", "BYTE", "nix"})));
-  return rc::gen::weightedOneOf<Line>(
-      {{8, AnyBasicLine()}, {1, reads}, {3, has_procedures ? AnyComputedLine() : reads}});
+  return rc::gen::weightedOneOf<Line>({{8, AnyBasicLine()}, {1, reads}, {3, AnyComputedLine()}});
 }
 
 Redis& FreshRedis() {
@@ -183,10 +182,9 @@ std::string Shown(const std::vector<Line>& lines) {
 }
 
 RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
-  const bool is_upgraded = *rc::gen::inRange(0, 3) != 0;
-  const auto lines = *rc::gen::container<std::vector<Line>>(AnyLine(is_upgraded));
+  const auto lines = *rc::gen::container<std::vector<Line>>(AnyLine());
   Redis& redis = FreshRedis();
-  TestClient node(is_upgraded ? Settings() : AtClusterVersion1());
+  TestClient node;
   bool watches_absent = false;  // a key
   for (const Line& line : lines) {
     const bool begun = node.session().state().multi.is_open;

@@ -74,25 +74,6 @@ TEST(RequestPath, ContendingTransactionsShareOneLogEntryAndAllSucceed) {
   EXPECT_EQ(LastIndex(node), before + 1);
 }
 
-TEST(RequestPath, ContendingTransactionsRunOptimisticallyAtClusterVersion1) {
-  TestNode node(AtClusterVersion1());
-  std::deque<TestClient> clients = ClientsOf(node, 20);
-  for (TestClient& client : clients) client.Write("APPEND k x\n");
-  for (TestClient& client : clients) EXPECT_EQ(client.Read()[0], ':');
-  EXPECT_EQ(clients[0].Send("STRLEN k\n"), ":20\r\n");
-}
-
-TEST(RequestPath, ClusterVersion1KeepsItsLimitsAndDeletesInParts) {
-  TestClient client(AtClusterVersion1());
-  const std::string refused = client.Say(WithKeys("MSET", 129, "v"));
-  EXPECT_TRUE(refused.starts_with("-TOOBIG"));
-  EXPECT_NE(refused.find("until every member is upgraded"), std::string::npos);
-  for (int i = 0; i < 300; ++i) client.Write("SET key" + std::to_string(i) + " v\n");
-  EXPECT_EQ(client.Read(), Repeated("+OK\r\n", 300));
-  EXPECT_EQ(client.Say(WithKeys("DEL", 400)), ":300\r\n");
-  EXPECT_EQ(client.Send("DBSIZE\n"), ":0\r\n");
-}
-
 TEST(RequestPath, ALargeCommandIsOneLogEntry) {
   TestClient client;
   client.Send("SET other 1\n");
@@ -125,14 +106,12 @@ TEST(RequestPath, BeyondTheLimitsNothingIsAppliedAndTheConnectionStays) {
 
 TEST(RequestPath, ARefusedTransactionDoesNotAffectTheOthersOfItsBatch) {
   for (const char* const mode : {"strong", "eventual"}) {
-    for (const Settings& settings : {Settings(), AtClusterVersion1()}) {
-      TestClient client(settings);
-      client.Say({"NS.MODE", "default", mode});
-      client.Send("NS.QUOTA default 1 0\n");
-      const std::string replies = client.Send("SET a 1\nSET b 1\nSET a 2\nGET a\n");
-      EXPECT_TRUE(replies.starts_with("+OK\r\n-OVERQUOTA")) << mode << replies;
-      EXPECT_TRUE(replies.ends_with("\r\n+OK\r\n$1\r\n2\r\n")) << mode << replies;
-    }
+    TestClient client;
+    client.Say({"NS.MODE", "default", mode});
+    client.Send("NS.QUOTA default 1 0\n");
+    const std::string replies = client.Send("SET a 1\nSET b 1\nSET a 2\nGET a\n");
+    EXPECT_TRUE(replies.starts_with("+OK\r\n-OVERQUOTA")) << mode << replies;
+    EXPECT_TRUE(replies.ends_with("\r\n+OK\r\n$1\r\n2\r\n")) << mode << replies;
   }
 }
 

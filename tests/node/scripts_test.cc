@@ -196,11 +196,6 @@ TEST(Scripts, OnlyReadInAnEventualNamespace) {
   EXPECT_EQ(client.Send("EXISTS k\n"), ":1\r\n");
 }
 
-TEST(Scripts, NeedClusterVersion3) {
-  TestClient client(AtClusterVersion1());
-  EXPECT_TRUE(Eval(client, "return 1").starts_with("-TRYAGAIN UPGRADE"));
-}
-
 TEST(Keyspace, LargeNamespacesAreListedAndFlushedInPages) {
   for (const std::string mode : {"strong", "eventual"}) {
     TestClient client;

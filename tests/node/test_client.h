@@ -75,13 +75,6 @@ class TestNode {
   Sessions sessions_;
 };
 
-// Settings that hold the cluster at version 1, as a member of release 0.1.0 would.
-inline Settings AtClusterVersion1() {
-  Settings settings;
-  settings.engine.max_cluster_version = kClusterVersion1;
-  return settings;
-}
-
 class TestClient {
  public:
   // On a node of its own.

@@ -19,7 +19,6 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr int kElectionMs = 3'000;
-constexpr int kVersionRiseMs = 3'000;
 
 DevCluster LoadCluster(Args& args) {
   const std::string folder = TakeFolder(args, kDevFolder);
@@ -109,28 +108,9 @@ void PrintHints(const DevCluster& cluster) {
                 sentinels.c_str());
 }
 
-// A new cluster starts at version 1, and stays below 3 if a node's max_cluster_version holds it there.
-bool ReachesVersion3(RetryingClient& client) {
-  const char* const limit = getenv("QUORATE_MAX_CLUSTER_VERSION");
-  if (limit != nullptr && (std::string_view(limit) == "1" || std::string_view(limit) == "2"))
-    return false;
-  constexpr std::string_view kField = "\ncluster_version:";
-  for (int ms = 0; ms < kVersionRiseMs; ms += kPauseMs, Sleep(kPauseMs)) {
-    const std::string info = client.Ask({"INFO"}).text;
-    const std::size_t at = info.find(kField);
-    if (at == std::string::npos) return false;
-    if (std::strtol(info.c_str() + at + kField.size(), nullptr, 10) >= 3) return true;
-  }
-  return false;
-}
-
 void ProvideEtcdNamespace(const DevCluster& cluster) {
   if (!cluster.ServesGrpc(cluster.nodes().front())) return;
   RetryingClient client({.nodes = cluster.Clients(), .hint = {}, .as = {}, .space = {}});
-  if (!ReachesVersion3(client)) {
-    std::fputs("quorate: the etcd API is not available below cluster version 3\n", stderr);
-    return;
-  }
   RespReply reply = client.Try({"NS.CREATE", kEtcdNamespace, "strong"});
   if (!reply.is_error()) reply = client.Try({"NS.HISTORY", kEtcdNamespace, "ON"});
   // It may have been switched since.

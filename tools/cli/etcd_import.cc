@@ -54,7 +54,6 @@ void ForEachPage(std::span<const Item> items, const auto& bytes_of, const auto& 
 
 void EtcdImport::Copy() {
   const EtcdSource::Size size = source_.ReadSize();
-  target_.RequireReservation();
   target_.RequireUnused(name_);
   target_.Prepare(name_, 0);
   settings_ = target_.former_settings();

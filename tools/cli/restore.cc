@@ -79,7 +79,7 @@ BackupSummary RestoreFile(BackupReader& file, const BackupSummary& contents,
   }
   if (file.NextNamespace()) throw Failure(kRefused, "the backup file has changed");
   // Importing a lease again renews it, so that it reports its whole time to live.
-  for (std::size_t i = 0; i < leases.size() && target.can_reserve(); ++i) {
+  for (std::size_t i = 0; i < leases.size(); ++i) {
     target.Select(restored.namespaces[i].name);
     for (const std::string& page : leases[i]) target.client().Ask({"BACKUP.IMPORT", page});
   }

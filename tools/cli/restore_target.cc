@@ -78,36 +78,16 @@ bool RestoreTarget::IsReserved(const std::string& name) {
 }
 
 void RestoreTarget::Reserve(const std::string& name) {
-  Change change{.before = {.name = name, .mode = "strong"}};
-  if (can_reserve_) {
-    const RespReply reply = client_.Try({"NS.RESTORE", name, "BEGIN", id_});
-    can_reserve_ = !reply.is_error();
-    if (can_reserve_) {
-      reserved_ = name;
-      client_.SetGreeting({"NS.RESTORE", name, "RESUME", id_});
-      change.was_created = NumberOf(reply, "created") != 0;
-      change.was_interrupted = NumberOf(reply, "was_reserved") != 0;
-    } else if (IsError(reply, "ERR unknown command") || IsError(reply, "ERR NS.RESTORE requires")) {
-      if (needs_reservation_)
-        throw Failure(kRefused, absl::StrCat("the ", command_,
-                                             " needs cluster version 4; upgrade every member"));
-      std::fputs(
-          "warning: below cluster version 4, clients can see a restore that is incomplete; keep "
-          "them away until it ends\n",
-          stderr);
-    } else {
-      throw Failure(kRefused, reply.text);
-    }
-  }
-  if (!can_reserve_ && !Exists(name)) {
-    client_.Ask({"NS.CREATE", name, "strong"});
-    change.was_created = true;
-  }
-  BackupNamespace& before = changes_.emplace_back(std::move(change)).before;
+  const RespReply begun = client_.Ask({"NS.RESTORE", name, "BEGIN", id_});
+  reserved_ = name;
+  client_.SetGreeting({"NS.RESTORE", name, "RESUME", id_});
+  changes_.push_back({.before = {.name = name, .mode = "strong"},
+                      .was_created = NumberOf(begun, "created") != 0,
+                      .was_interrupted = NumberOf(begun, "was_reserved") != 0});
   const RespReply info = client_.Ask({"NS.INFO", name});
   const RespReply quota = client_.Ask({"NS.QUOTA", name});
-  before = {name, NumberOf(info, "id"), FieldOf(info, "mode").text, NumberOf(quota, "most_rows"),
-            NumberOf(quota, "most_bytes")};
+  changes_.back().before = {name, NumberOf(info, "id"), FieldOf(info, "mode").text,
+                            NumberOf(quota, "most_rows"), NumberOf(quota, "most_bytes")};
 }
 
 void RestoreTarget::Release() {
@@ -147,9 +127,8 @@ std::optional<BackupHistory> RestoreTarget::Clear(const std::string& name) {
   Configure({.name = name, .mode = "strong"});
   if (change.was_interrupted) DeleteAllKeys(name);
   RequireEmpty(name);  // in eventual mode, the node may not have had every key
-  const RespReply history = client_.Try({"NS.HISTORY", name});
-  if (!history.is_error() && NumberOf(history, "enabled") != 0)
-    change.before.history = HistoryIn(history);
+  const RespReply history = client_.Ask({"NS.HISTORY", name});
+  if (NumberOf(history, "enabled") != 0) change.before.history = HistoryIn(history);
   if (change.before.history) {
     if (change.was_interrupted) RevokeLeasesExcept({});
     change.leases = ListLeases();
@@ -186,7 +165,7 @@ void RestoreTarget::Load(BackupLayout layout, std::span<const BackupRow> rows) {
                   absl::StrCat("a value of ", rows[0].value.size(),
                                " bytes is too large for this cluster; raise max_value_bytes"));
   }
-  // Below cluster version 3 a transaction has fewer keys than a page.
+  // Halving finds the row that is too large.
   Load(layout, rows.first(rows.size() / 2));
   Load(layout, rows.subspan(rows.size() / 2));
 }
@@ -212,7 +191,6 @@ void RestoreTarget::DeleteAllKeys(const std::string& name) {
 // Of the selected namespace, in ascending order. Requires: it has no keys.
 std::vector<std::int64_t> RestoreTarget::ListLeases() {
   std::vector<std::int64_t> ids;
-  if (!can_reserve_) return ids;
   const bool has_history = NumberOf(client_.Ask({"BACKUP.OPEN"}), "history") != 0;
   for (RespReply reply;
        (reply = client_.AskOnce({"BACKUP.READ"})).kind != RespReply::Kind::kNull;) {

@@ -3,7 +3,7 @@
 // Model: no namespace that holds keys is touched, unless an interrupted restore has left them. The namespaces are reserved
 //   until all are complete (engine/catalogue.h). Rows are loaded in strong mode and without a quota, so that each is on a
 //   majority when the command returns. After a failure everything is undone, except that a namespace that existed keeps a
-//   history. Below cluster version 4 it keeps the leases too, until they expire.
+//   history.
 // Errors: Failure is thrown.
 #pragma once
 #include <cstdint>
@@ -36,8 +36,6 @@ class RestoreTarget {
   // `command`: for messages.
   RestoreTarget(const Asking& asking, const char* command);
 
-  // `Prepare` then fails below cluster version 4, instead of warning.
-  void RequireReservation() { needs_reservation_ = true; }
   // Requires that the namespace is absent, empty, or left by an interrupted restore.
   void RequireUnused(const std::string& name);
   // Reserves it, and creates it if necessary. Returns its ID, which is `wanted_id` if possible.
@@ -50,7 +48,7 @@ class RestoreTarget {
   // These two apply to the selected namespace. Afterwards its revision is higher than before, and far above `history.revision`.
   void RestartHistory(const BackupHistory& history);
   void Load(BackupLayout layout, std::span<const BackupRow> rows);
-  // `ttl_ms` of each is its age; kEndsLease revokes it. Requires: can_reserve.
+  // `ttl_ms` of each is its age; kEndsLease revokes it.
   static constexpr std::uint64_t kEndsLease = kMaxBackupExpiryMs;
   void AgeLeases(std::span<const BackupLease> ages);
   // Ends the reservations.
@@ -61,8 +59,6 @@ class RestoreTarget {
   Failure Abandon(const Failure& failure, const char* undone);
 
   RetryingClient& client() { return client_; }
-  // false: the cluster version is below 4.
-  bool can_reserve() const { return can_reserve_; }
   // The settings that the last prepared namespace had.
   const BackupNamespace& former_settings() const { return changes_.back().before; }
 
@@ -90,8 +86,6 @@ class RestoreTarget {
   RetryingClient client_;
   const char* const command_;
   const std::string id_;
-  bool needs_reservation_ = false;
-  bool can_reserve_ = true;
   bool is_loaded_ = false;
   std::string reserved_;                              // any namespace that `Reserve` was called for
   std::optional<std::vector<std::string>> existing_;  // at the start

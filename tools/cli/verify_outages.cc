@@ -218,22 +218,14 @@ class Outage {
   FateCounts counts_;
 };
 
-bool SupportsOutages(const DevCluster& cluster) {
-  if (cluster.nodes().size() < 3) return false;
-  RetryingClient client({cluster.Clients(), "", {}, ""});
-  const RespReply reply = client.Try({"NS.FALLBACK", "default", "ALLOW", "CHECK"});
-  return !IsError(reply, "ERR unknown command") &&
-         !IsError(reply, "ERR fallback requires cluster version");
-}
-
 }  // namespace
 
 absl::StatusOr<int> VerifyOutages(DevCluster& cluster, const VerifySettings& settings, Form form,
                                   nlohmann::ordered_json& reports) {
   int broken = 0;
   try {
-    if (settings.outages > 0 && !SupportsOutages(cluster)) {
-      std::fputs("outages are skipped: they need three nodes and cluster version 6\n", stderr);
+    if (settings.outages > 0 && cluster.nodes().size() < 3) {
+      std::fputs("outages are skipped: they need three nodes\n", stderr);
       return 0;
     }
     for (std::int64_t round = 1; round <= settings.outages; ++round) {

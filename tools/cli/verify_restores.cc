@@ -287,21 +287,13 @@ class DiskRestore {
   FateCounts counts_;
 };
 
-bool SupportsRestores(const DevCluster& cluster) {
-  if (cluster.nodes().size() < 3) return false;
-  constexpr std::string_view kField = "\ncluster_version:";
-  const std::string info = RetryingClient({cluster.Clients(), "", {}, ""}).Ask({"INFO"}).text;
-  const std::size_t at = info.find(kField);
-  return at != std::string::npos && std::stoi(info.substr(at + kField.size())) >= 7;
-}
-
 }  // namespace
 
 absl::StatusOr<int> VerifyRestores(DevCluster& cluster, const VerifySettings& settings, Form form,
                                    nlohmann::ordered_json& reports) {
   try {
-    if (settings.restores > 0 && !SupportsRestores(cluster)) {
-      std::fputs("restores are skipped: they need three nodes and cluster version 7\n", stderr);
+    if (settings.restores > 0 && cluster.nodes().size() < 3) {
+      std::fputs("restores are skipped: they need three nodes\n", stderr);
       return 0;
     }
     for (std::int64_t round = 1; round <= settings.restores; ++round) {
