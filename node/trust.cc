@@ -22,7 +22,7 @@ absl::StatusOr<std::string> ReadAlternateSecret(const std::string& path) {
   if (path.empty()) return "";
   const absl::StatusOr<std::string> bytes = ReadFile(path);
   if (!bytes.ok()) return bytes.status();
-  std::string secret = SecretOfFile(*bytes).text;
+  std::string secret = SecretOfFile(*bytes);
   if (absl::Status checked = TlsContext::CheckSecret(secret); !checked.ok())
     return In(path, checked);
   return secret;
@@ -36,16 +36,15 @@ absl::Status LoadPeerSecrets(const Settings& settings, Trust& trust) {
   const std::string& path = settings.peer_secret_file;
   const absl::StatusOr<std::string> bytes = ReadFile(path);
   if (!bytes.ok()) return bytes.status();
-  const SecretText secret = SecretOfFile(*bytes);
+  const std::string secret = SecretOfFile(*bytes);
   const absl::StatusOr<std::string> alternate =
       ReadAlternateSecret(settings.peer_alternate_secret_file);
   if (!alternate.ok()) return alternate.status();
   absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(secret, *alternate);
   if (!context.ok()) return In(path, context.status());
   trust.peers = *std::move(context);
-  trust.token_secret = TokenSecretOf(secret.text);
+  trust.token_secret = TokenSecretOf(secret);
   if (!alternate->empty()) trust.alternate_token_secret = TokenSecretOf(*alternate);
-  NoteDefect(In(path, TlsContext::CheckSecret(secret.text)), trust);
   return absl::OkStatus();
 }
 

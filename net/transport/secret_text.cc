@@ -59,13 +59,12 @@ std::string WithoutBom(std::string_view bytes) {
   return HasUtf16Bom(bytes) ? FromUtf16(bytes).value_or(std::string(bytes)) : std::string(bytes);
 }
 
-SecretText SecretOfFile(std::string_view bytes) {
-  return {
-      WithoutTrailing(absl::StrReplaceAll(WithoutBom(bytes), {{"\r\n", "\n"}, {"\r", "\n"}}), "\n"),
-      WithoutTrailing(std::string(bytes), "\n")};
+std::string SecretOfFile(std::string_view bytes) {
+  return WithoutTrailing(absl::StrReplaceAll(WithoutBom(bytes), {{"\r\n", "\n"}, {"\r", "\n"}}),
+                         "\n");
 }
 
-SecretText ReadPassword(std::istream& in) {
+PasswordText ReadPassword(std::istream& in) {
   std::string line;
   std::getline(in, line);
   std::string bytes = line;

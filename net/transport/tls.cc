@@ -15,9 +15,10 @@ namespace quorate {
 namespace {
 
 // Identities of pre-shared keys. On the wire: do not rename.
-constexpr const char* kLegacyIdentity = "quorate";
 constexpr const char* kTextIdentity = "quorate-text";
 constexpr const char* kAlternateIdentity = "quorate-alternate";
+// Only accepted. Release 0.6.0 offers it first, and offers kTextIdentity if that fails.
+constexpr const char* kPlainIdentity = "quorate";
 
 std::string LastError() {
   const unsigned long code = ERR_get_error();
@@ -117,27 +118,19 @@ absl::Status TlsContext::CheckSecret(std::string_view secret) {
       absl::StrCat("the secret must be at least ", kLeastBytes, " bytes"));
 }
 
-absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_view secret) {
-  return WithSecret(SecretText{std::string(secret), std::string(secret)});
-}
-
-absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(const SecretText& secret,
+absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_view secret,
                                                                    std::string_view alternate) {
-  if (absl::Status checked = CheckSecret(secret.legacy); !checked.ok()) return checked;
+  if (absl::Status checked = CheckSecret(secret); !checked.ok()) return checked;
   REQUIRE(alternate.empty() || CheckSecret(alternate).ok());
   std::shared_ptr<TlsContext> context(new TlsContext());
-  // The first works with any node that has the same file, and the second with a node after 0.1.0 whose file was saved
-  // differently. The third is only offered: it works with a node of 0.1.0 whose file is plain.
-  context->keys_ = {{kLegacyIdentity, DigestOfSecret(secret.legacy)},
-                    {kTextIdentity, DigestOfSecret(secret.text)}};
-  context->accepted_keys_ = context->keys_;
-  if (secret.text != secret.legacy)
-    context->keys_.push_back({kLegacyIdentity, DigestOfSecret(secret.text)});
   // An identity names one of the dialled side's secrets, and reveals nothing about it. The
   // dialling side tries each of its own secrets as each of those.
-  context->accepted_keys_.push_back(
-      {kAlternateIdentity, DigestOfSecret(alternate.empty() ? secret.text : alternate)});
-  context->keys_.push_back({kAlternateIdentity, DigestOfSecret(secret.text)});
+  const std::string digest = DigestOfSecret(secret);
+  context->accepted_keys_ = {
+      {kTextIdentity, digest},
+      {kPlainIdentity, digest},
+      {kAlternateIdentity, alternate.empty() ? digest : DigestOfSecret(alternate)}};
+  context->keys_ = {{kTextIdentity, digest}, {kAlternateIdentity, digest}};
   if (!alternate.empty()) {
     context->keys_.push_back({kTextIdentity, DigestOfSecret(alternate)});
     context->keys_.push_back({kAlternateIdentity, DigestOfSecret(alternate)});

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "net/transport/secret_text.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -37,11 +36,8 @@ struct PresharedKey {
 
 class TlsContext {
  public:
-  // Both sides know the secret.
-  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(std::string_view secret);
-  // Also connects with a node of release 0.1.0 that has the same file. Only the legacy form has to be long enough.
   // Two sides connect if they share any secret. Requires: `alternate` is empty or passes `CheckSecret`.
-  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(const SecretText& secret,
+  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(std::string_view secret,
                                                                 std::string_view alternate = {});
   // InvalidArgument: it is too short.
   static absl::Status CheckSecret(std::string_view secret);

@@ -101,7 +101,7 @@ RUNBOOKS = {
         'Expired certificates': 'certificates_test.py:certificates_that_expire certificates_test.py:no_node_is_safe',
         'Rotating the peer secret': 'secret_rotation_test.py:three_rolling_restarts',
         'Password hashes': 'passwords_test.py:both_kinds_of_hash passwords_test.py:a_reload',
-        'Secret and password files': 'secret_upgrade_test.py',
+        'Secret and password files': 'passwords_test.py:the_command_line_reads passwords_test.py:members_connect_however',
     },
     'upgrades.md': {
         'Upgrades': 'upgrade_test.py:rolling_upgrade restart_under_load_test.py:a_restarted_node',

@@ -58,13 +58,13 @@ TlsPtr TakeTls(Args& args) {
 }
 
 // A password on the command line could be read by everybody on this machine.
-SecretText TakePassword(Args& args) {
+PasswordText TakePassword(Args& args) {
   const std::string file = args.Value("--password-file", "");
   const char* const known = std::getenv("QUORATE_PASSWORD");
   // The variable is often set from a file, with $(cat FILE).
-  if (file.empty()) return SecretOfFile(known == nullptr ? "" : known);
+  if (file.empty()) return {SecretOfFile(known == nullptr ? "" : known), ""};
   std::ifstream in(file);
-  SecretText password = ReadPassword(in);
+  PasswordText password = ReadPassword(in);
   if (in.fail()) throw Usage("--password-file: cannot read a password from " + file);
   return password;
 }
@@ -76,9 +76,9 @@ Asking TakeAsking(Args& args) {
   TakeNodes(args, asking);
   asking.as.tls = TakeTls(args);
   asking.as.user = Take(args, "--user", "QUORATE_USER");
-  const SecretText password = TakePassword(args);
+  const PasswordText password = TakePassword(args);
   asking.as.password = password.text;
-  asking.as.legacy_password = password.legacy;
+  asking.as.legacy_password = password.raw_line;
   asking.space = args.Value("--ns", "");
   return asking;
 }

@@ -24,7 +24,7 @@ struct Credentials {
   TlsPtr tls;
   std::string user;  // "": there are none
   std::string password;
-  // With the byte order mark or CR of its file, which a hash made by release 0.1.0 includes. Tried second if it differs.
+  // Tried second if it differs: a stored hash that release 0.1.0 made of a UTF-16 file is of these bytes.
   std::string legacy_password = {};
 };
 

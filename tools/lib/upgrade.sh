@@ -52,9 +52,7 @@ build_released() {
 test_upgrade() {
   # Debian's python3-grpcio is installed for the system's Python, which need not be the first on PATH.
   "$root/tests/node/isolated.sh" /usr/bin/python3 -B "$root/tests/node/upgrade_test.py" "$1/node/quorate-node" \
-    "$root/build/node/quorate-node" &&
-    "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/secret_upgrade_test.py" "$1/node/quorate-node" \
-      "$root/build/node/quorate-node" "$root/build/tools/cli/quorate"
+    "$root/build/node/quorate-node"
 }
 
 # run_upgrade [--released BUILD_DIRECTORY] — upgrades from each release, or from the one in that directory.
