@@ -28,8 +28,6 @@ std::expected<Operation<Conflicts>, Error> ListConflicts(GroupId group, std::str
     query.is_latest = true;
   } else if (std::optional<std::string> position = DecodeHex(text)) {
     query.from = *std::move(position);
-  } else if (text.starts_with('\0')) {  // older releases return the position itself
-    query.from = text;
   } else {
     return std::unexpected(
         GenericError("invalid cursor: expected the `next` of a page, or LATEST"));
@@ -69,7 +67,6 @@ void WriteBulkOrNull(const char* name, const std::optional<std::string>& bytes, 
   out.Bulk(*bytes);
 }
 
-// The first three fields are those of release 0.1.0.
 void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
   const ConflictReport& report = conflicts.report;
   std::uint64_t count = report.records.size();
