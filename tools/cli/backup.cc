@@ -79,8 +79,7 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScop
   WarnOfLateWrites(name, info);
   BackupNamespace space{name, NumberOf(view, "id"), FieldOf(view, "mode").text,
                         NumberOf(view, "quota_keys"), NumberOf(view, "quota_bytes")};
-  if (const RespReply* const history = view.Find("history"); history && history->integer != 0)
-    space.history = HistoryIn(view);
+  if (NumberOf(view, "history") != 0) space.history = HistoryIn(view);
   file.AddNamespace(space);
   BackupProgress progress("backing up");
   for (;;) {
@@ -93,13 +92,8 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScop
   return true;
 }
 
-// Waits until a restarted node has replayed its logs. Releases up to 0.4.0 lack the option.
-RespReply ListOnceLoaded(RetryingClient& client) {
-  RespReply list = client.Try({"NS.LIST", "LOADED"});
-  if (IsError(list, "ERR wrong number of arguments")) return client.Ask({"NS.LIST"});
-  if (list.is_error()) throw Failure(kRefused, list.text);
-  return list;
-}
+// Waits until a restarted node has replayed its logs.
+RespReply ListOnceLoaded(RetryingClient& client) { return client.Ask({"NS.LIST", "LOADED"}); }
 
 // From the node's own catalogue, which needs no quorum.
 std::vector<std::string> ListEventualNamespaces(RetryingClient& client) {
@@ -119,8 +113,7 @@ void RefuseIfInFallback(RetryingClient& client, BackupScope scope, const std::st
   std::vector<std::string> in_fallback;
   bool needs_quorum = scope == BackupScope::kAll;
   for (const RespReply& group : FieldOf(status, "groups").parts) {
-    const RespReply* const field = group.Find("availability");
-    const std::string availability = field == nullptr ? "" : field->text;
+    const std::string& availability = FieldOf(group, "availability").text;
     const std::string& name = FieldOf(group, "name").text;
     if (availability == "fallback") in_fallback.push_back(name);
     needs_quorum |= name == only && (availability == "fallback" || availability == "no quorum");

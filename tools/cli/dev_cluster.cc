@@ -107,9 +107,8 @@ std::vector<std::string> DevCluster::CommandOf(const DevNode& node, const std::s
           "--allow-faults"};
 }
 
-// A busy port is no error: a cluster of an older release may have been placed without regard to it.
+// A busy port is no error: the node is useful without gRPC.
 std::vector<std::string> DevCluster::GrpcFlagsOf(const DevNode& node) const {
-  if (!HasSetting(program_, "grpc_listen")) return {};
   const int port = node.client_port + kGrpcPortsAhead;
   if (!Listen({"127.0.0.1", static_cast<std::uint16_t>(port)}).ok()) {
     std::fprintf(stderr, "quorate: node %d starts without gRPC: port %d is in use by %s\n",
@@ -124,7 +123,6 @@ std::vector<std::string> DevCluster::GrpcFlagsOf(const DevNode& node) const {
 
 // A busy port is no error: Redis Sentinel may run on this machine.
 std::vector<std::string> DevCluster::SentinelFlagsOf(const DevNode& node) const {
-  if (!HasSetting(program_, "sentinel_listen")) return {};
   const Endpoint sentinel = DevSentinelAddress(node.client_port);
   for (Endpoint at = sentinel; at.port <= sentinel.port + kSentinelNamespaces; ++at.port) {
     if (Listen(at).ok()) continue;

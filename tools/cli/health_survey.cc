@@ -15,9 +15,7 @@ absl::StatusOr<RespReply> AskForHealth(const Endpoint& at, const Credentials& as
   if (!connection.ok()) return connection.status();
   absl::StatusOr<RespReply> reply = connection->Ask({"CLUSTER.HEALTH"}, kConnectMs);
   if (!reply.ok() || !reply->is_error()) return reply;
-  const bool is_old = reply->text.starts_with("ERR unknown command");
-  return absl::FailedPreconditionError(absl::StrCat(
-      Render(at), ": ", is_old ? "this node's release has no health report" : reply->text));
+  return absl::FailedPreconditionError(absl::StrCat(Render(at), ": ", reply->text));
 }
 
 // Skips the addresses that `replies` has.
@@ -57,29 +55,13 @@ SurveyedAlarm ParseAlarm(const RespReply& reply) {
   return alarm;
 }
 
-SurveyedAlarm AlarmOfOldRelease(const std::string& name) {
-  SurveyedAlarm alarm;
-  alarm.name = name;
-  alarm.name_space = "*";
-  const bool is_disk_stalled = name == "disk_stalled" || name == "state_store_stalled";
-  if (is_disk_stalled || name == "disk_low") alarm.effects.insert("weakens_quorum");
-  if (is_disk_stalled || name == "no_leader" || name == "replica_stalled" ||
-      name == "restore_incomplete")
-    alarm.effects.insert("stalls_node");
-  return alarm;
-}
-
 NodeReport ParseNodeReport(const RespReply& reply) {
   NodeReport report;
   report.is_ready = HealthField(reply, "ready").integer != 0;
   for (const RespReply& alarm : HealthField(reply, "alarms").parts)
     report.alarms.push_back(alarm.text);
-  if (const RespReply* const details = reply.Find("alarm_details")) {
-    for (const RespReply& alarm : details->parts) report.alarm_cases.push_back(ParseAlarm(alarm));
-  } else {
-    for (const std::string& name : report.alarms)
-      report.alarm_cases.push_back(AlarmOfOldRelease(name));
-  }
+  for (const RespReply& alarm : HealthField(reply, "alarm_details").parts)
+    report.alarm_cases.push_back(ParseAlarm(alarm));
   for (const RespReply& member : HealthField(reply, "members").parts) {
     if (HealthField(member, "connected").integer != 0)
       report.connected.insert(HealthField(member, "node").integer);

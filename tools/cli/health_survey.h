@@ -36,9 +36,6 @@ struct ReplicaReport {
 
 struct SurveyedAlarm : AlarmReport {
   std::set<std::string> effects;  // docs/operate/admin-api.md lists them
-
-  // Releases up to 0.3.0 report only names.
-  bool has_details() const { return !next_step.empty(); }
 };
 
 struct NodeReport {

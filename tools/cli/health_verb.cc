@@ -93,7 +93,6 @@ nlohmann::ordered_json AlarmDetailsOfMember(const SurveyedMember& member) {
   nlohmann::ordered_json details = nlohmann::ordered_json::array();
   if (!member.report) return details;
   for (const SurveyedAlarm& alarm : member.report->alarm_cases) {
-    if (!alarm.has_details()) continue;
     details.push_back({{"alarm", alarm.name},
                        {"namespace", alarm.name_space},
                        {"detail", alarm.detail},
@@ -149,9 +148,7 @@ std::vector<std::string> AlarmLines(std::int64_t node, const NodeReport& report)
   std::vector<std::string> lines;
   for (auto& [key, line] : merged) {
     line.oldest.name_space = Abridged(line.namespaces);
-    lines.push_back(line.oldest.has_details() ? AlarmLine(node, line.oldest)
-                                              : absl::StrCat("node ", node, " has the alarm ",
-                                                             line.oldest.name, ": see alarms.md"));
+    lines.push_back(AlarmLine(node, line.oldest));
   }
   return lines;
 }

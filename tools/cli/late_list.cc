@@ -21,9 +21,6 @@ constexpr const char* kLateReasons[] = {"outranked", "displaced", "maybe-deleted
 RespReply ReadGuardedPage(Connection& connection, const std::string& name,
                           const std::string& cursor) {
   RespReply reply = Need(connection.Ask({"NS.LATE.GUARDS", name, cursor}));
-  if (IsError(reply, "ERR unknown command"))
-    throw Failure(kRefused, absl::StrCat("the release of ", Render(connection.at()),
-                                         " cannot tell which keys have newer writes; upgrade it"));
   if (reply.is_error()) throw Failure(kRefused, reply.text);
   return reply;
 }

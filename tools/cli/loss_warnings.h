@@ -9,7 +9,7 @@
 namespace quorate::cli {
 
 // `query` is NS.LOSSES or CLUSTER.LOSSES with its argument. Returns the reply's list. It is empty after an error, which the
-// command itself then reports, unless the node's release only lacks the query.
+// command itself then reports.
 std::vector<RespReply> FindLosses(Connection& connection, const std::vector<std::string>& query);
 // On standard error.
 void WarnOfLosses(const std::vector<RespReply>& losses);

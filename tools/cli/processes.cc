@@ -39,6 +39,11 @@ std::string OptionsOf(const std::string& program) {
   return known;
 }
 
+bool HasSetting(const std::string& program, const std::string& name) {
+  static const std::string known = "\n" + OptionsOf(program);  // a command runs only one program
+  return known.contains("\n" + name + " (");
+}
+
 // A node refuses to run with a setting that it does not know: rightly, but the shell may have other things under such names.
 std::vector<std::string> EnvironmentFor(const std::string& program) {
   constexpr std::string_view kPrefix = "QUORATE_";
@@ -111,11 +116,6 @@ std::string StateOfProcess(pid_t id) {
 }
 
 }  // namespace
-
-bool HasSetting(const std::string& program, const std::string& name) {
-  static const std::string known = "\n" + OptionsOf(program);  // a command runs only one program
-  return known.find("\n" + name + " (") != std::string::npos;
-}
 
 void Sleep(int ms) { usleep(static_cast<useconds_t>(ms) * 1'000); }
 

@@ -26,9 +26,6 @@ pid_t Launch(const std::vector<std::string>& command, const std::string& log);
 // Waits for its end, and ends it with this program at the latest. Returns whether it did well.
 bool RunToEnd(const std::vector<std::string>& command, const std::string& log);
 
-// Whether `program options` lists this setting. An older release of the node lacks some.
-bool HasSetting(const std::string& program, const std::string& name);
-
 bool IsPaused(pid_t id);
 // It is gone with all its threads: it has its ports and files until then.
 bool HasEnded(pid_t id);

@@ -1,6 +1,6 @@
 // tools/cli/status_text.h — the replies of the status commands as text for people.
 //
-// Model: labels are plain words, and a field with nothing to report is left out. So is one that an older node does not send.
+// Model: labels are plain words, and a field with nothing to report is left out.
 // Errors: none.
 #pragma once
 #include <cstdint>

@@ -10,7 +10,7 @@ data:
   QUORATE_DATA: /var/lib/quorate/data
   QUORATE_PEER_LISTEN: 0.0.0.0:7100
   QUORATE_CLIENT_LISTEN: 0.0.0.0:7001
-  # For clients of Redis Sentinel (docs/use/failover.md). Release 0.2.0 does not start with this setting.
+  # For clients of Redis Sentinel (docs/use/failover.md).
   # QUORATE_SENTINEL_LISTEN: 0.0.0.0:26379
   QUORATE_ADMIN_LISTEN: 0.0.0.0:7201
   QUORATE_GRPC_LISTEN: 0.0.0.0:7301
