@@ -35,7 +35,7 @@ start() {
 : >/etc/ld.so.conf; ldconfig # like a machine without the libraries of the compiler
 dpkg -i /quorate.deb >/dev/null
 say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
-[ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]
+[ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/install.md ]
 grep -qx "License: Apache-2.0" /usr/share/doc/quorate/copyright
 grep -q PUC-Rio /usr/share/doc/quorate/licenses/liblua5.1-0
 for program in /usr/bin/quorate /usr/bin/quorate-node /usr/bin/quorate-sim; do

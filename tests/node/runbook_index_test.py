@@ -111,7 +111,7 @@ RUNBOOKS = {
     },
 }
 # Pages and sections that have no steps of their own to follow.
-REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'operations.md', 'production.md', 'promises.md']
+REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'production.md', 'promises.md']
 REFERENCE_SECTIONS = {
     'alarms.md': ['Alarms and exit codes', 'Exit codes'],
     'backups.md': ['What a backup holds'],
