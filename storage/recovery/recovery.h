@@ -5,8 +5,7 @@
 //   only if another voter can send it a snapshot. So is one that is too damaged to open, and the same holds for
 //   unreadable log entries. Spaces of other generations are left
 //   over from a transfer or a switch: they go.
-// Invariants: a pure function of the two images; doing it again, or after a crash in its middle, gives the same
-//   (CHECKERS S18).
+// Invariants: a pure function of the two images; doing it again, or after a crash in its middle, gives the same result.
 // Errors: DataLoss when the images cannot be what this node wrote; FailedPrecondition for somebody else's.
 #pragma once
 #include "absl/status/statusor.h"

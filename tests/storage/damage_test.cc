@@ -1,4 +1,4 @@
-// A store that is not exactly what was written is DATA_LOSS, and never other data: CHECKERS S5, S6, S12, S13.
+// A store that is not exactly what was written is DATA_LOSS, and never other data.
 #include <gtest/gtest.h>
 
 #include "storage/keys.h"

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Every relative link, anchor and backticked repository path in the repository's Markdown files resolves."""
+"""Every relative link, anchor and backticked repository path in the repository's Markdown files resolves, as does each page that a
+comment names."""
 import collections
 import glob
 import os
@@ -13,6 +14,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FENCED = re.compile(r'^ *(`{3,}|~{3,}).*?^ *\1 *$', re.MULTILINE | re.DOTALL)
 CODE = re.compile(r'(`+)(.+?)\1', re.DOTALL)
 LINK = re.compile(r'\]\(([^)\s]+)[^)]*\)|^\[[^\]]+\]: +(\S+)', re.MULTILINE)
+COMMENT = re.compile(r'(?:^|\s)(?://|#) (.*)', re.MULTILINE)
+PAGE_NAME = re.compile(r'(?<![\w./*-])\w[\w./-]*\.md\b')
+SOURCE_SUFFIXES = {'.build', '.cc', '.h', '.patch', '.proto', '.py', '.sh', '.yaml', '.yml'}
 PLACEHOLDER = re.compile(r'\b(NAME|FILE|KIND|N)\b')
 
 
@@ -60,6 +64,17 @@ def broken_paths(page, root):
                 yield word
 
 
+def missing_pages_in_comments(root):
+    """A comment may name a page by the end of its path."""
+    known = [f'/{page.relative_to(root)}' for page in pages(root)]
+    for top in sorted(top for top in root.iterdir() if top.is_dir() and is_source(top.name)):
+        for file in sorted(file for file in top.rglob('*') if file.suffix in SOURCE_SUFFIXES and 'node_modules' not in file.parts):
+            text = file.read_text(encoding='utf-8', errors='replace')
+            for name in PAGE_NAME.findall('\n'.join(COMMENT.findall(text))) if '.md' in text else []:
+                if not any(path.endswith(f'/{name}') for path in known):
+                    yield f'{file.relative_to(root)}: {name}'
+
+
 def broken(root):
     return [f'{page.relative_to(root)}: {target}' for page in pages(root) for target in [*broken_links(page), *broken_paths(page, root)]]
 
@@ -70,6 +85,15 @@ class LinksTest(unittest.TestCase):
     def test_nothing_in_the_repository_is_broken(self):
         self.assertIn(ROOT / 'docs' / 'use' / 'quickstart.md', pages(ROOT))
         self.assertEqual(broken(ROOT), [])
+
+    def test_comments_name_only_pages_that_exist(self):
+        self.assertEqual(list(missing_pages_in_comments(ROOT)), [])
+        with tempfile.TemporaryDirectory() as folder:
+            root = pathlib.Path(folder)
+            (root / 'docs').mkdir()
+            (root / 'docs' / 'a.md').touch()
+            (root / 'docs' / 'x.cc').write_text('// See docs/a.md, a.md and use/a.md.\nOpen("c.md");\t// b.md\n', encoding='utf-8')
+            self.assertEqual(list(missing_pages_in_comments(root)), ['docs/x.cc: use/a.md', 'docs/x.cc: b.md'])
 
     def test_the_index_lists_every_page(self):
         index = ROOT / 'docs' / 'README.md'
