@@ -105,6 +105,7 @@ RUNBOOKS = {
     },
     'upgrades.md': {
         'Upgrades': 'upgrade_test.py:rolling_upgrade restart_under_load_test.py:a_restarted_node',
+        'Full stop': 'fixtures_test.py first_boot_test.py upgrade_test.py:it_is_a_partition',
         'Rolling back': 'upgrade_test.py:rollback',
         'The Kubernetes manifest of 0.2.0': 'kube_update_test.py',
         'Changing settings': 'runbooks_test.py:change_a_setting',
@@ -128,8 +129,7 @@ REFERENCE_SECTIONS = {
     'storage.md': ['Storage and memory', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
                    'Choosing disks', 'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Users, certificates and passwords', 'Authentication and TLS', 'Trust anchors'],
-    'upgrades.md': ['Nodes of earlier releases', 'Data of earlier releases', 'Long revisions of 0.3.0',
-                    'Cluster version', 'Version 2', 'Version 3', 'Version 4', 'Version 5', 'Version 6', 'Version 7', 'Version 8'],
+    'upgrades.md': ['Data of earlier releases', 'Long revisions of 0.3.0', 'Cluster version', 'Version 8'],
 }
 
 

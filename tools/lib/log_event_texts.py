@@ -112,8 +112,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'The `members` file could not be updated. After a restart the node may not know the current addresses.',
             'Check the free space and permissions of the data directory.'),
         'cluster.version': (
-            'This node now uses this [cluster version](../operate/upgrades.md#cluster-version). A version above 1 is also logged after '
-            'each start.', ''),
+            'This node now uses this [cluster version](../operate/upgrades.md#cluster-version). It is also logged after each start.', ''),
         'node.restored': (
             'Every history has restarted after [a restore of all data directories](../operate/backups.md#copies-of-a-data-directory), '
             'and the file `DATA/RESTORED` becomes `DATA/restores`.', ''),
@@ -231,7 +230,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'The scrub could not check a file for a reason other than damage, so this pass does not count as full. It is logged at '
             'most once a second.', 'Correct what `why` names.'),
         'limits.replaced': (
-            'The file with the size limits for commands of cluster version 1 was corrupt, and was rewritten from the settings.',
+            'The file with the size limits for the oldest logged commands was corrupt, and was rewritten from the settings.',
             'Check the disk.'),
     },
     'Resources': {
@@ -271,7 +270,7 @@ The values of `why` in `peer.frame_rejected`:
 |---|---|---|
 | `older-attempt`, `other-session` | The frame belongs to an earlier connection. | Nothing; this is normal after a reconnect. |
 | `other-cluster`, `other-node` | The frame names another cluster, cluster ID, sender or receiver. | Compare the settings of both nodes. |
-| `other-protocol` | The peer speaks an unknown peer protocol, or one without the cluster's ID. | See [upgrades](../operate/upgrades.md). |
+| `other-protocol` | The peer speaks a peer protocol that is too old or too new. | See [upgrades](../operate/upgrades.md). |
 | `older-incarnation` | The peer runs on a data directory that was replaced. | Stop that process. |
 | `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy. |
 | `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
