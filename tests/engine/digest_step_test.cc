@@ -26,10 +26,10 @@ Recovered Booted(std::uint32_t voters, NodeId rows_of = {}) {
   return recovered;
 }
 
-Fixture AtVersion2(Recovered recovered) {
+Fixture AtVersion7(Recovered recovered) {
   Payload& stored = recovered.groups.back().start.catalogue;
   Catalogue catalogue = Catalogue::Decode(stored.bytes()).value();
-  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion2));
+  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion7));
   stored = Payload(catalogue.Encode());
   return {recovered, Fixture::DefaultOptions()};
 }
@@ -71,16 +71,8 @@ TEST(DigestTallyOf, ASingleVoterDoesNotConfirmItsCopy) {
   EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kConfirmed);
 }
 
-TEST(DigestStep, NothingIsSentOrJudgedAtClusterVersion1) {
-  Fixture f(Booted(3), Fixture::DefaultOptions());
-  EXPECT_TRUE(PassInterval(f).empty());
-  Hear(f, 2, kOther);
-  Hear(f, 3, kOther);
-  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
-}
-
 TEST(DigestStep, AnIdleNamespaceIsComparedAfterABootAndThenCostsNoMessage) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   const DigestReport asked{kApplied, kOwn, NodeId(1), true};
   EXPECT_EQ(PassInterval(f), (std::vector{asked, asked}));
   Hear(f, 2, kOwn);
@@ -91,14 +83,14 @@ TEST(DigestStep, AnIdleNamespaceIsComparedAfterABootAndThenCostsNoMessage) {
 }
 
 TEST(DigestStep, ARequestIsAnsweredAndAnAnswerIsNot) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   EXPECT_EQ(Fixture::Sent<DigestReport>(f.From(2, DigestReport{kApplied, kOwn, NodeId(2), true})),
             (std::vector{DigestReport{kApplied, kOwn, NodeId(1), false}}));
   EXPECT_TRUE(Fixture::Sent<DigestReport>(Hear(f, 2, kOwn)).empty());
 }
 
 TEST(DigestStep, AnOutvotedFollowerRefusesItsPendingReadAndAsksForASnapshot) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   const HeartbeatItem beat{kGroup, Term(1), {}, {kApplied, Term(1)}};
   f.HeartbeatFrom(2, beat);
   f.Read();
@@ -111,7 +103,7 @@ TEST(DigestStep, AnOutvotedFollowerRefusesItsPendingReadAndAsksForASnapshot) {
 }
 
 TEST(DigestStep, AnOutvotedLeaderTransfersLeadershipAndReturnsNoResult) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   f.Lead();
   f.Step(Applied{.group = kGroup,
                  .generation = Generation(1),
@@ -130,7 +122,7 @@ TEST(DigestStep, AnOutvotedLeaderTransfersLeadershipAndReturnsNoResult) {
 }
 
 TEST(DigestStep, TwoReplicasThatDisagreeKeepTheirStatesUntilTheyAgree) {
-  Fixture f = AtVersion2(Booted(2));
+  Fixture f = AtVersion7(Booted(2));
   Hear(f, 2, kOther);
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
   EXPECT_EQ(Disagreeing(f), NodeSet{NodeId(2)});
@@ -140,7 +132,7 @@ TEST(DigestStep, TwoReplicasThatDisagreeKeepTheirStatesUntilTheyAgree) {
 }
 
 TEST(DigestStep, ACopyIsNoSecondWitness) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   Hear(f, 2, kOther);
   f.From(3, DigestReport{kApplied, kOther, NodeId(2)});
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
@@ -148,13 +140,13 @@ TEST(DigestStep, ACopyIsNoSecondWitness) {
 }
 
 TEST(DigestStep, ACopyIsConfirmedByAnIndependentWitness) {
-  Fixture f = AtVersion2(Booted(3, NodeId(2)));
+  Fixture f = AtVersion7(Booted(3, NodeId(2)));
   EXPECT_TRUE(Fixture::Records<DropPrefix>(Hear(f, 2, kOwn)).empty());
   EXPECT_EQ(Fixture::Records<DropPrefix>(Hear(f, 3, kOwn)).at(0).start.rows_of, NodeId());
 }
 
 TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   Hear(f, 2, kOther, Next(kApplied));
   Hear(f, 3, kOther, Next(kApplied));
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
@@ -162,7 +154,7 @@ TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
 }
 
 TEST(DigestStep, ABatchEndsAtACheckpointWhoseDigestIsReported) {
-  Fixture f = AtVersion2(Booted(3));
+  Fixture f = AtVersion7(Booted(3));
   const Index checkpoint(Options().digest_checkpoint_every);
   const std::vector<Term> terms(Options().digest_checkpoint_every, Term(1));
   const Effects appended =

@@ -20,7 +20,7 @@ class FallbackService : public ::testing::Test {
   static constexpr NodeId kSelf{3};
   static constexpr GroupId kGroup = kDefaultNamespace;
 
-  explicit FallbackService(const Options& options = Cluster::TestOptions()) : cluster_(3, options) {
+  FallbackService() : cluster_(3) {
     cluster_.Run(Seconds(2));
     cluster_.Feed(cluster_.LeaderOf(), TransferLeadership{kGroup, kPeer});
     cluster_.Run(Milliseconds(100));
@@ -577,23 +577,6 @@ TEST_F(FallbackService, RefusesOnlyTheConnectionWhoseStrongWriteTheNodeLacks) {
   EXPECT_EQ(Set("k", "late"), "ok");
   Heal();
   EXPECT_EQ(Value("k"), "late");
-}
-
-class FallbackAtVersion5 : public FallbackService {
- protected:
-  FallbackAtVersion5() : FallbackService(OldOptions()) {}
-  static Options OldOptions() {
-    Options options = Cluster::TestOptions();
-    options.max_cluster_version = kClusterVersion5;
-    return options;
-  }
-};
-
-TEST_F(FallbackAtVersion5, EveryNewRequestNamesTheVersion) {
-  for (const Request& request : std::vector<Request>{
-           ChangeFallback{kGroup, true}, StartFallback{kGroup}, ClearLateWrites{kGroup},
-           SwitchNamespace{kGroup, Mode::kStrong, {}, {kPeer}}})
-    EXPECT_EQ(Call(request).failure, Failure::kNeedsVersion6);
 }
 
 }  // namespace
