@@ -8,6 +8,7 @@
 #include <string>
 
 #include "engine/catalogue.h"
+#include "engine/kv/owned_txn.h"
 #include "engine/mode/switch.h"
 #include "net/peer/frame.h"
 #include "tests/cluster/cluster.h"
@@ -44,15 +45,13 @@ class Shop {
   void Write(std::int64_t from, std::int64_t count) {
     ++version_;
     for (std::int64_t at = from; at < from + count; at += kKeysABatch) {
-      Batch batch;
+      OwnedTxn txn;
       for (std::int64_t key = at; key < std::min(at + kKeysABatch, from + count); ++key)
-        batch.writes.push_back({"key" + std::to_string(key), Value()});
-      Ask(EncodeCommand(batch));
+        txn.Add(PutOp{"key" + std::to_string(key), Value()});
+      Ask(EncodeTxns({*txn}));
     }
   }
-  void Put(std::int64_t key) {
-    Ask(EncodeCommand(quorate::Put{"key" + std::to_string(key), Value()}));
-  }
+  void Put(std::int64_t key) { Ask(PutTxn("key" + std::to_string(key), Value())); }
   void Settle() { cluster_.Settle(); }
   void Cut() { cluster_.Isolate(NodeId(3)); }
   void Heal() { cluster_.Heal(); }

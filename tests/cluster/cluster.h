@@ -15,9 +15,9 @@
 
 #include "engine/host.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/v1/command.h"
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate {
 
@@ -285,14 +285,12 @@ class Cluster {
     Feed(id, requests);
     return id_of_request;
   }
-  RequestId AskPut(NodeId id, std::string key, std::string value, SessionId session = {},
+  RequestId AskPut(NodeId id, std::string_view key, std::string_view value, SessionId session = {},
                    SessionSeq seq = {}) {
-    return Ask(id, RequestKind::kWrite, kDefaultNamespace,
-               EncodeCommand(quorate::Put{std::move(key), std::move(value)}), session, seq);
+    return Ask(id, RequestKind::kWrite, kDefaultNamespace, PutTxn(key, value), session, seq);
   }
-  RequestId AskGet(NodeId id, std::string key) {
-    return Ask(id, RequestKind::kRead, kDefaultNamespace,
-               EncodeQuery(quorate::Get{std::move(key)}));
+  RequestId AskGet(NodeId id, std::string_view key) {
+    return Ask(id, RequestKind::kRead, kDefaultNamespace, GetTxn(key));
   }
 
   // ---- what a test sees ----------------------------------------------------------------------------------------

@@ -28,8 +28,7 @@ class ManyNamespaces {
       groups_.push_back(DecodeCatalogueReply(answer->outcome.result.bytes())->number);
     }
     for (std::size_t i = 0; i < groups_.size(); ++i) {
-      cluster_.Ask(NodeOf(i), RequestKind::kWrite, groups_[i],
-                   EncodeCommand(Put{"k", std::to_string(i)}));
+      cluster_.Ask(NodeOf(i), RequestKind::kWrite, groups_[i], PutTxn("k", std::to_string(i)));
     }
     cluster_.Run(Seconds(1));
   }
@@ -56,14 +55,13 @@ class ManyNamespaces {
   std::size_t CountWhole() {
     std::vector<RequestId> reads;
     for (const GroupId group : groups_)
-      reads.push_back(cluster_.Ask(NodeId(2), RequestKind::kRead, group, EncodeQuery(Get{"k"})));
+      reads.push_back(cluster_.Ask(NodeId(2), RequestKind::kRead, group, GetTxn("k")));
     cluster_.Run(Seconds(1));
     std::size_t whole = 0;
     for (std::size_t i = 0; i < reads.size(); ++i) {
       const Cluster::Answer* answer = cluster_.AnswerTo(reads[i]);
       if (answer == nullptr || answer->outcome.kind != OutcomeKind::kDone) continue;
-      const KvReply reply = DecodeReply(answer->outcome.result.bytes()).value();
-      if (reply.rows.at(0).value == std::to_string(i)) ++whole;
+      if (ValueIn(answer->outcome.result) == std::to_string(i)) ++whole;
     }
     return whole;
   }

@@ -7,12 +7,12 @@
 #include <map>
 
 #include "engine/host.h"
-#include "engine/kv/v1/command.h"
 #include "storage/log/threaded_log.h"
 #include "storage/recovery/recovery.h"
 #include "storage/state/buffered_kv.h"
 #include "tests/contract/stores.h"
 #include "tests/contract/victim.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate {
 namespace {
@@ -119,13 +119,12 @@ std::string ValueOf(std::uint64_t n) { return "value " + std::to_string(n * 7); 
   std::map<RequestId, std::uint64_t> under_way;
   for (;;) {
     while (under_way.size() < kRequestsUnderWay) {
-      const RequestId request =
-          node.Ask(RequestKind::kWrite, EncodeCommand(Put{KeyOf(n), ValueOf(n)}));
+      const RequestId request = node.Ask(RequestKind::kWrite, PutTxn(KeyOf(n), ValueOf(n)));
       under_way[request] = n++;
     }
     for (const auto& [request, outcome] : node.Turn()) {
       if (outcome.kind == OutcomeKind::kDone &&
-          DecodeReply(outcome.result.bytes())->status == ReplyStatus::kOk) {
+          TxnResultOf(outcome.result).status == ReplyStatus::kOk) {
         Report(under_way.at(request));
       }
       under_way.erase(request);
@@ -134,18 +133,18 @@ std::string ValueOf(std::uint64_t n) { return "value " + std::to_string(n * 7); 
 }
 
 // What the node answers for a key, asked until it has found itself a leader.
-KvReply Read(Node& node, const std::string& key) {
+std::optional<std::string> Read(Node& node, const std::string& key) {
   const auto deadline = std::chrono::steady_clock::now() + kPatience;
   for (;;) {
-    const RequestId request = node.Ask(RequestKind::kRead, EncodeQuery(Get{key}));
+    const RequestId request = node.Ask(RequestKind::kRead, GetTxn(key));
     for (bool answered = false; !answered;) {
       if (std::chrono::steady_clock::now() > deadline) {
         ADD_FAILURE() << "no answer for " << key;
-        return KvReply{};
+        return std::nullopt;
       }
       for (const auto& [id, outcome] : node.Turn()) {
         if (id != request) continue;
-        if (outcome.kind == OutcomeKind::kDone) return DecodeReply(outcome.result.bytes()).value();
+        if (outcome.kind == OutcomeKind::kDone) return ValueIn(outcome.result);
         answered = true;
       }
     }
@@ -166,9 +165,7 @@ TEST(KilledHost, LosesNoEntryThatItAcknowledged) {
   ASSERT_GE(acknowledged.size(), 1000u);
   Node node(path);
   for (const std::uint64_t n : acknowledged) {
-    const KvReply reply = Read(node, KeyOf(n));
-    ASSERT_EQ(reply.status, ReplyStatus::kOk) << KeyOf(n) << " was acknowledged and is lost";
-    ASSERT_EQ(reply.rows.at(0).value, ValueOf(n));
+    ASSERT_EQ(Read(node, KeyOf(n)), ValueOf(n)) << KeyOf(n) << " was acknowledged and is lost";
   }
 }
 

@@ -43,7 +43,7 @@ class Outage {
     ClientRequest request;
     request.group = kGroup;
     request.kind = RequestKind::kWrite;
-    request.payload = Payload(EncodeCommand(quorate::Put{key, "v"}));
+    request.payload = Payload(PutTxn(key, "v"));
     request.copies = copies;
     return cluster.Ask(node, request);
   }
@@ -51,10 +51,7 @@ class Outage {
     EXPECT_EQ(Await(StartPut(node, key, copies)).kind, OutcomeKind::kDone);
   }
   bool Has(NodeId node, const std::string& key) {
-    return DecodeReply(Await(cluster.AskGet(node, key)).result.bytes())
-        .value()
-        .rows.at(0)
-        .value.has_value();
+    return ValueIn(Await(cluster.AskGet(node, key)).result).has_value();
   }
   RequestId Start(SwitchMode request) {
     request.epoch = mode().epoch;
@@ -280,15 +277,6 @@ TEST(Absence, ADryRunLeavesItOut) {
   EXPECT_EQ(Without(plain, {kC}).outlook.to_fetch, 0u);
   outage.SwitchWithoutC();
   EXPECT_EQ(outage.Inspect().outlook.away, NodeSet{kC});
-}
-
-TEST(Absence, ItNeedsClusterVersion6) {
-  Options options = Cluster::TestOptions();
-  options.max_cluster_version = kClusterVersion5;
-  Outage outage(options);
-  const SwitchMode request{Mode::kStrong, 0, {kC}};
-  EXPECT_EQ(WhyRefused(request, outage.Inspect().outlook), SwitchStatus::kOldVersion);
-  EXPECT_EQ(outage.Await(outage.Start(request)).kind, OutcomeKind::kNotApplied);
 }
 
 TEST(Absence, ASwitchBackNeedsForceAndKeepsTheDebt) {

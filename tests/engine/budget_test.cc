@@ -7,9 +7,9 @@
 #include "engine/full_disk.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command.h"
 #include "engine/raft/chunk_window.h"
 #include "engine/replica/log_budget.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::budget_test {
 namespace {
@@ -55,21 +55,13 @@ TEST(ChunkWindow, GrowsWithAcknowledgementsAndStartsOverAfterALoss) {
   EXPECT_EQ(window.next(), 0u);
 }
 
-std::string BatchOf(const std::vector<TxnOps>& txns) {
-  TxnBatchWriter batch({});
-  for (const TxnOps& ops : txns) batch.Add(Txn{.compares = {}, .then = ops, .otherwise = {}});
-  return std::move(batch).Finish();
-}
-
 TEST(FullDisk, TakesOnlyCommandsThatStoreNothing) {
-  EXPECT_TRUE(CommandOnlyDeletes(EncodeCommand(Delete{"k"})));
-  EXPECT_TRUE(CommandOnlyDeletes(EncodeCommand(Batch{{}, {{"a", {}}, {"b", {}}}})));
-  EXPECT_TRUE(
-      CommandOnlyDeletes(BatchOf({{GetOp{"k"}, DeleteOp{"k"}}, {DeleteRangeOp{"a", "b"}}})));
-  EXPECT_FALSE(CommandOnlyDeletes(EncodeCommand(Put{"k", ""})));
-  EXPECT_FALSE(CommandOnlyDeletes(EncodeCommand(Batch{{}, {{"a", {}}, {"b", "v"}}})));
-  EXPECT_FALSE(CommandOnlyDeletes(BatchOf({{DeleteOp{"k"}}, {PutOp{"k", "v"}}})));
-  EXPECT_FALSE(CommandOnlyDeletes(BatchOf({{DeleteOp{"k"}, IncrementOp{"n", 1}}})));
+  EXPECT_TRUE(CommandOnlyDeletes(DeleteTxn("k")));
+  EXPECT_TRUE(CommandOnlyDeletes(
+      EncodeTxns({TxnOf({GetOp{"k"}, DeleteOp{"k"}}), TxnOf({DeleteRangeOp{"a", "b"}})})));
+  EXPECT_FALSE(CommandOnlyDeletes(PutTxn("k", "")));
+  EXPECT_FALSE(CommandOnlyDeletes(EncodeTxns({TxnOf({DeleteOp{"k"}}), TxnOf({PutOp{"k", "v"}})})));
+  EXPECT_FALSE(CommandOnlyDeletes(OpsTxn({DeleteOp{"k"}, IncrementOp{"n", 1}})));
   EXPECT_FALSE(CommandOnlyDeletes("no command"));
 }
 

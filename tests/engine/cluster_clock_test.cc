@@ -32,16 +32,17 @@ class Clocks : public testing::Test {
   RequestId AskPut(NodeId node, Duration ttl, bool if_absent) {
     const std::uint64_t expiry_ms =
         MillisOf(WallTime{At(node).clock().DateAt(cluster_.NowAt(node)).ns + ttl.ns});
-    const Command command =
-        if_absent ? Command(PutIfAbsent{"k", "v", expiry_ms}) : Command(Put{"k", "v", expiry_ms});
-    return cluster_.Ask(node, RequestKind::kWrite, kDefaultNamespace, EncodeCommand(command));
+    const std::string command =
+        if_absent ? PutIfTxn(IfAbsent("k"), "v", expiry_ms) : PutTxn("k", "v", expiry_ms);
+    return cluster_.Ask(node, RequestKind::kWrite, kDefaultNamespace, command);
   }
   ReplyStatus StatusOf(RequestId id) {
     const Outcome outcome = Await(id);
     EXPECT_EQ(outcome.kind, OutcomeKind::kDone) << NameOf(outcome.refusal);
-    return DecodeReply(outcome.result.bytes())
-        .value_or(KvReply{ReplyStatus::kMalformed, {}, {}, {}})
-        .status;
+    if (outcome.kind != OutcomeKind::kDone) return ReplyStatus::kMalformed;
+    const TxnResult result = TxnResultOf(outcome.result);
+    const bool is_absent = result.results.at(0).status == OpStatus::kNotFound;
+    return is_absent ? ReplyStatus::kNotFound : result.status;
   }
   bool Lock(NodeId node, Duration ttl) {
     return StatusOf(AskPut(node, ttl, true)) == ReplyStatus::kOk;
@@ -50,8 +51,7 @@ class Clocks : public testing::Test {
     return StatusOf(AskPut(node, ttl, false)) == ReplyStatus::kOk;
   }
   bool Exists(NodeId node, RequestKind kind = RequestKind::kRead) {
-    return StatusOf(cluster_.Ask(node, kind, kDefaultNamespace, EncodeQuery(Get{"k"}))) ==
-           ReplyStatus::kOk;
+    return StatusOf(cluster_.Ask(node, kind, kDefaultNamespace, GetTxn("k"))) == ReplyStatus::kOk;
   }
   void MakeEventual() {
     Await(cluster_.Ask(kA, RequestKind::kSwitchMode, kDefaultNamespace,
@@ -241,7 +241,7 @@ TEST(ClocksOfFive, WhileAnExpiryCannotBeLoggedOnlyReadsOfThatKeyFail) {
   const NodeId leader = cluster.LeaderOf();
   const NodeId reader = leader == kA ? kB : kA;
   cluster.Ask(leader, RequestKind::kWrite, kDefaultNamespace,
-              EncodeCommand(Put{"k", "v", MillisOf(cluster.now().wall) + 500}));
+              PutTxn("k", "v", MillisOf(cluster.now().wall) + 500));
   cluster.Run(Milliseconds(100));
   for (NodeId node = kA; node <= NodeId(5); node = Next(node)) {
     if (node != leader && node != reader) cluster.Feed(node, DiskSpace{Space::kLow});

@@ -5,6 +5,7 @@
 
 #include "engine/eventual/era_members.h"
 #include "engine/eventual/token.h"
+#include "engine/kv/owned_txn.h"
 #include "tests/cluster/cluster.h"
 
 namespace quorate::eventual_test {
@@ -28,18 +29,18 @@ class Eventual : public testing::Test {
     carts = reply.number;
   }
 
-  ClientRequest Write(const Command& command) const {
+  ClientRequest Write(const std::string& command) const {
     ClientRequest request;
     request.group = carts;
     request.kind = RequestKind::kWrite;
-    request.payload = Payload(EncodeCommand(command));
+    request.payload = Payload(command);
     return request;
   }
-  ClientRequest Read(std::string key) const {
+  ClientRequest Read(std::string_view key) const {
     ClientRequest request;
     request.group = carts;
     request.kind = RequestKind::kRead;
-    request.payload = Payload(EncodeQuery(Get{std::move(key)}));
+    request.payload = Payload(GetTxn(key));
     return request;
   }
   Outcome Done(RequestId request) {
@@ -51,11 +52,10 @@ class Eventual : public testing::Test {
     cluster.Settle();
     return Done(id);
   }
-  std::optional<std::string> ValueAt(NodeId node, std::string key) {
-    const Outcome outcome = Do(node, Read(std::move(key)));
+  std::optional<std::string> ValueAt(NodeId node, std::string_view key) {
+    const Outcome outcome = Do(node, Read(key));
     EXPECT_EQ(outcome.kind, OutcomeKind::kDone);
-    const KvReply reply = DecodeReply(outcome.result.bytes()).value();
-    return reply.rows.at(0).value;
+    return ValueIn(outcome.result);
   }
 
   WriterId WriterOf(NodeId node) { return cluster.host(node)->replica().writer(); }
@@ -70,19 +70,19 @@ class Eventual : public testing::Test {
 };
 
 TEST_F(Eventual, AWriteAtOneNodeIsSeenAtAll) {
-  const Outcome written = Do(kB, Write(Put{"k", "v"}));
+  const Outcome written = Do(kB, Write(PutTxn("k", "v")));
   ASSERT_EQ(written.kind, OutcomeKind::kDone);
-  const KvReply reply = DecodeReply(written.result.bytes()).value();
+  const TxnResult reply = TxnResultOf(written.result);
   EXPECT_EQ(reply.status, ReplyStatus::kOk);
-  EXPECT_EQ(reply.rows.at(0).version.origin, 2);
+  EXPECT_EQ(reply.results.at(1).version.origin, 2);
   for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(ValueAt(node, "k"), "v");
 }
 
 TEST_F(Eventual, WhoIsCutOffGoesOnAndAllAreEqualAfterwards) {
   cluster.Isolate(kA);
-  EXPECT_EQ(Do(kA, Write(Put{"a", "1"})).kind, OutcomeKind::kDone);
-  EXPECT_EQ(Do(kB, Write(Put{"b", "2"})).kind, OutcomeKind::kDone);
-  EXPECT_EQ(Do(kC, Write(Delete{"b"})).kind, OutcomeKind::kDone);
+  EXPECT_EQ(Do(kA, Write(PutTxn("a", "1"))).kind, OutcomeKind::kDone);
+  EXPECT_EQ(Do(kB, Write(PutTxn("b", "2"))).kind, OutcomeKind::kDone);
+  EXPECT_EQ(Do(kC, Write(DeleteTxn("b"))).kind, OutcomeKind::kDone);
   EXPECT_EQ(ValueAt(kA, "b"), std::nullopt);
   EXPECT_EQ(ValueAt(kB, "a"), std::nullopt);
   cluster.Heal();
@@ -97,7 +97,7 @@ TEST_F(Eventual, WhoIsCutOffGoesOnAndAllAreEqualAfterwards) {
 
 TEST_F(Eventual, AWriteForAQuorumIsUnknownWhereThereIsNone) {
   cluster.Isolate(kA);
-  ClientRequest request = Write(Put{"k", "v"});
+  ClientRequest request = Write(PutTxn("k", "v"));
   request.copies = kQuorumOfCopies;
   const RequestId asked = cluster.Ask(kA, request);
   cluster.Settle();
@@ -111,10 +111,11 @@ TEST_F(Eventual, AWriteForAQuorumIsUnknownWhereThereIsNone) {
 }
 
 TEST_F(Eventual, WhatAsksWhatStandsThereIsRefusedWithTheReason) {
-  for (const Command& command :
-       {Command(CasValue{"k", std::nullopt, "v"}), Command(PutIfAbsent{"k", "v"}),
-        Command(Increment{"k", 1}), Command(CasVersion{"k", {}, "v"}), Command(SetExpiry{"k", 1}),
-        Command(Batch{{Condition{"k", std::monostate{}}}, {BatchWrite{"k", "v"}}})}) {
+  for (const std::string& command :
+       {PutIfTxn(IfValue("k", "old"), "v"), PutIfTxn(IfAbsent("k"), "v"), IncrementTxn("k", 1),
+        PutIfTxn(IfVersion("k", {}), "v"),
+        OpsTxn({ExpireOp{.key = "k", .ttl = TtlUntil(1), .if_later = true}}),
+        OpsTxn({PutOp{"k", "v"}}, {IfAbsent("k")})}) {
     const Outcome outcome = Do(kA, Write(command));
     EXPECT_EQ(outcome.kind, OutcomeKind::kNotApplied);
     EXPECT_EQ(outcome.refusal, Refusal::kWrongMode);
@@ -127,11 +128,11 @@ TEST_F(Eventual, WhatAsksWhatStandsThereIsRefusedWithTheReason) {
 }
 
 TEST_F(Eventual, ABatchTakesEffectAtOnce) {
-  Do(kA, Write(Put{"b", "old"}));
+  Do(kA, Write(PutTxn("b", "old")));
   const Outcome outcome =
-      Do(kA, Write(Batch{{}, {{"a", "1"}, {"b", std::nullopt}, {"a", "2"}, {"c", "3"}}}));
+      Do(kA, Write(OpsTxn({PutOp{"a", "1"}, DeleteOp{"b"}, PutOp{"a", "2"}, PutOp{"c", "3"}})));
   ASSERT_EQ(outcome.kind, OutcomeKind::kDone);
-  EXPECT_EQ(DecodeReply(outcome.result.bytes())->rows.size(), 4u);
+  EXPECT_EQ(TxnResultOf(outcome.result).results.size(), 4u);
   EXPECT_EQ(ValueAt(kC, "a"), "2");
   EXPECT_EQ(ValueAt(kC, "b"), std::nullopt);
   EXPECT_EQ(ValueAt(kC, "c"), "3");
@@ -140,7 +141,7 @@ TEST_F(Eventual, ABatchTakesEffectAtOnce) {
 TEST_F(Eventual, ATokenWaitsForWhatItsClientHasSeen) {
   cluster.Cut(kA, kB);
   cluster.Cut(kA, kC);
-  const Outcome written = Do(kA, Write(Put{"k", "v"}));
+  const Outcome written = Do(kA, Write(PutTxn("k", "v")));
   ClientRequest read = Read("k");
   read.token = written.token;
   const RequestId asked = cluster.Ask(kB, read);
@@ -148,16 +149,15 @@ TEST_F(Eventual, ATokenWaitsForWhatItsClientHasSeen) {
   EXPECT_EQ(cluster.AnswerTo(asked), nullptr) << "it has not come there";
   cluster.Heal();
   cluster.Run(Seconds(1));
-  const KvReply reply = DecodeReply(Done(asked).result.bytes()).value();
-  EXPECT_EQ(reply.rows.at(0).value, "v");
+  EXPECT_EQ(ValueIn(Done(asked).result), "v");
   Token seen;
   ASSERT_TRUE(Decode(Done(asked).token.bytes(), seen));
   EXPECT_EQ(seen.seen.Of(WriterOf(kA)), OriginSeq(1));
 }
 
 TEST_F(Eventual, TheTokenOfAWriteHoldsWhatItsClientHadSeen) {
-  const Outcome first = Do(kA, Write(Put{"k", "v"}));
-  ClientRequest write = Write(Put{"k", "w"});
+  const Outcome first = Do(kA, Write(PutTxn("k", "v")));
+  ClientRequest write = Write(PutTxn("k", "w"));
   write.token = first.token;
   Token seen;
   ASSERT_TRUE(Decode(Do(kB, write).token.bytes(), seen));
@@ -167,21 +167,21 @@ TEST_F(Eventual, TheTokenOfAWriteHoldsWhatItsClientHadSeen) {
 
 TEST_F(Eventual, ARangeOverWhatWasDeletedEndsWhereItGotTo) {
   const std::size_t most = KvLimits{}.max_range_rows;
-  Batch all;
+  OwnedTxn all;
   for (std::size_t i = 0; i <= most; ++i) {
-    all.writes.push_back({"k" + std::to_string(100'000 + i), std::nullopt});
-    if (all.writes.size() < 100 && i < most) continue;
-    ASSERT_EQ(Do(kA, Write(all)).kind, OutcomeKind::kDone);
-    all.writes.clear();
+    all.Add(DeleteOp{"k" + std::to_string(100'000 + i)});
+    if (all->then.size() < 100 && i < most) continue;
+    ASSERT_EQ(Do(kA, Write(EncodeTxns({*all}))).kind, OutcomeKind::kDone);
+    all.Clear();
   }
-  Do(kA, Write(Put{"l", "v"}));
+  Do(kA, Write(PutTxn("l", "v")));
   ClientRequest range = Read("");
-  range.payload = Payload(EncodeQuery(Range{"", "", 1}));
-  const KvReply first = DecodeReply(Do(kA, range).result.bytes()).value();
+  range.payload = Payload(RangeTxn("", "", 1));
+  const OpResult first = TxnResultOf(Do(kA, range).result).results.at(0);
   EXPECT_TRUE(first.rows.empty());
-  ASSERT_TRUE(first.continuation.has_value());
-  range.payload = Payload(EncodeQuery(Range{*first.continuation, "", 1}));
-  const KvReply second = DecodeReply(Do(kA, range).result.bytes()).value();
+  ASSERT_TRUE(first.value.has_value());
+  range.payload = Payload(RangeTxn(*first.value, "", 1));
+  const OpResult second = TxnResultOf(Do(kA, range).result).results.at(0);
   ASSERT_EQ(second.rows.size(), 1u);
   EXPECT_EQ(second.rows[0].value, "v");
 }
@@ -201,7 +201,7 @@ TEST_F(Eventual, ATokenThatIsNotReachedInTimeIsTold) {
 
 TEST_F(Eventual, AQuorumReadSeesWhatAQuorumHolds) {
   cluster.Isolate(kC);
-  ClientRequest write = Write(Put{"k", "v"});
+  ClientRequest write = Write(PutTxn("k", "v"));
   write.copies = Copies(2);
   ASSERT_EQ(Do(kA, write).kind, OutcomeKind::kDone);
   cluster.Heal();
@@ -210,13 +210,13 @@ TEST_F(Eventual, AQuorumReadSeesWhatAQuorumHolds) {
   read.read_level = ReadLevel::kQuorum;
   const RequestId asked = cluster.Ask(kC, read);
   cluster.Run(Seconds(1));
-  EXPECT_EQ(DecodeReply(Done(asked).result.bytes())->rows.at(0).value, "v");
+  EXPECT_EQ(ValueIn(Done(asked).result), "v");
 }
 
 TEST_F(Eventual, AcknowledgedWritesOutliveTheirNode) {
-  Do(kA, Write(Put{"a", "1"}));
+  Do(kA, Write(PutTxn("a", "1")));
   cluster.Isolate(kA);
-  ASSERT_EQ(Do(kA, Write(Put{"b", "2"})).kind, OutcomeKind::kDone);
+  ASSERT_EQ(Do(kA, Write(PutTxn("b", "2"))).kind, OutcomeKind::kDone);
   cluster.Restart(kA);
   cluster.Heal();
   cluster.Run(Seconds(2));
@@ -227,8 +227,8 @@ TEST_F(Eventual, AcknowledgedWritesOutliveTheirNode) {
 }
 
 TEST_F(Eventual, WhatWasDeletedLeavesNothingBehind) {
-  Do(kA, Write(Put{"k", "v"}));
-  Do(kB, Write(Delete{"k"}));
+  Do(kA, Write(PutTxn("k", "v")));
+  Do(kB, Write(DeleteTxn("k")));
   for (const NodeId node : {kA, kB, kC}) EXPECT_FALSE(HoldsNothing(node));
   cluster.Run(Seconds(30));
   for (const NodeId node : {kA, kB, kC}) EXPECT_TRUE(HoldsNothing(node));
@@ -236,8 +236,8 @@ TEST_F(Eventual, WhatWasDeletedLeavesNothingBehind) {
 
 // After a restart nobody knows whether something is left. One entry says that nothing is, and all stop looking.
 TEST_F(Eventual, WhoWasRestartedLearnsFromTheLogThatNothingIsLeft) {
-  Do(kA, Write(Put{"k", "v"}));
-  Do(kB, Write(Delete{"k"}));
+  Do(kA, Write(PutTxn("k", "v")));
+  Do(kB, Write(DeleteTxn("k")));
   cluster.Run(Seconds(30));
   const Stamp deleted = cluster.host(kA)->replica().era(carts)->collector().horizon();
   EXPECT_GT(deleted, Stamp());
@@ -259,9 +259,9 @@ class EventualInParts : public Eventual {
 
 TEST_F(EventualInParts, MuchThatWasDeletedGoesInPartsWithoutAPause) {
   const auto key = [](int i) { return "k" + std::to_string(i); };
-  for (int i = 0; i < 20; ++i) Do(kA, Write(Put{key(i), "v"}));
+  for (int i = 0; i < 20; ++i) Do(kA, Write(PutTxn(key(i), "v")));
   for (int i = 0; i < 20; ++i) {
-    Do(kA, Write(Delete{key(i)}));
+    Do(kA, Write(DeleteTxn(key(i))));
     cluster.Run(Milliseconds(10));
   }
   cluster.Run(Seconds(16));  // it is looked at every five, and the third look finds all stable
@@ -282,18 +282,18 @@ class EventualShortLogs : public Eventual {
   const OriginLog& LogOf(WriterId origin, NodeId at) { return EraAt(at).logs().at(origin); }
   // Node C is away, and writes, while the others write so much that they do not keep it all.
   void MissMuch() {
-    Do(kC, Write(Put{"early", "v"}));
+    Do(kC, Write(PutTxn("early", "v")));
     cluster.Isolate(kC);
-    Do(kC, Write(Put{"own", "before"}));
+    Do(kC, Write(PutTxn("own", "before")));
     for (int i = 0; i < 20; ++i) {
-      Do(kA, Write(Put{Key(i), "v"}));
+      Do(kA, Write(PutTxn(Key(i), "v")));
       cluster.Run(Seconds(1));
     }
     cluster.Run(Seconds(10));
     ASSERT_GT(LogOf(WriterOf(kA), kA).dropped().seq, OriginSeq(5));
     ASSERT_GT(LogOf(WriterOf(kA), kB).dropped().seq, OriginSeq(5));
     ASSERT_LT(LogOf(WriterOf(kA), kB).dropped().seq, OriginSeq(16));
-    Do(kC, Write(Put{"own", "meanwhile"}));
+    Do(kC, Write(PutTxn("own", "meanwhile")));
   }
   void ExpectAllEverywhere() {
     const VersionVector all = EraAt(kA).logs().have();
@@ -312,8 +312,8 @@ TEST_F(EventualShortLogs, WhoIsAwayForLongFillsNoLogsAndIsSentAStateWhenItIsBack
   cluster.Heal();
   cluster.Run(Seconds(5));
   ExpectAllEverywhere();
-  Do(kC, Write(Put{"late", "v"}));
-  Do(kA, Write(Put{"late too", "v"}));
+  Do(kC, Write(PutTxn("late", "v")));
+  Do(kA, Write(PutTxn("late too", "v")));
   EXPECT_EQ(ValueAt(kA, "late"), "v");
   EXPECT_EQ(ValueAt(kC, "late too"), "v");
 }
@@ -333,12 +333,12 @@ TEST_F(EventualShortLogs, WhoWaitsForAStateWaitsForItAfterARestart) {
 
 // What it has missed it does not know, be it that something was deleted.
 TEST_F(EventualShortLogs, WhoWasAwayPromisesForDeletesThatItHasMissed) {
-  Do(kC, Write(Put{"k", "v"}));
+  Do(kC, Write(PutTxn("k", "v")));
   cluster.Isolate(kC);
-  Do(kA, Write(Delete{"k"}));
+  Do(kA, Write(DeleteTxn("k")));
   const Stamp deleted = EraAt(kA).clock().last();
   for (int i = 0; i < 20; ++i) {
-    Do(kA, Write(Put{Key(i), "v"}));
+    Do(kA, Write(PutTxn(Key(i), "v")));
     cluster.Run(Seconds(1));
   }
   cluster.Heal();
@@ -348,7 +348,7 @@ TEST_F(EventualShortLogs, WhoWasAwayPromisesForDeletesThatItHasMissed) {
 
 TEST_F(EventualShortLogs, WhoIsAwayShortlyIsCaughtUpByEntries) {
   cluster.Isolate(kC);
-  for (int i = 0; i < 4; ++i) Do(kA, Write(Put{Key(i), "v"}));
+  for (int i = 0; i < 4; ++i) Do(kA, Write(PutTxn(Key(i), "v")));
   cluster.Run(Seconds(20));
   EXPECT_EQ(LogOf(WriterOf(kA), kA).dropped().seq, OriginSeq());
   cluster.Heal();
@@ -359,10 +359,10 @@ TEST_F(EventualShortLogs, WhoIsAwayShortlyIsCaughtUpByEntries) {
 
 TEST_F(Eventual, AnOlderWriteOfWhoWasAwayBringsNothingBack) {
   cluster.Isolate(kC);
-  Do(kC, Write(Put{"k", "old"}));
+  Do(kC, Write(PutTxn("k", "old")));
   cluster.Run(Milliseconds(100));
-  Do(kA, Write(Put{"k", "new"}));
-  Do(kA, Write(Delete{"k"}));
+  Do(kA, Write(PutTxn("k", "new")));
+  Do(kA, Write(DeleteTxn("k")));
   cluster.Run(Seconds(30));
   EXPECT_FALSE(HoldsNothing(kA));  // what C may have written is not known
   cluster.Heal();
@@ -374,7 +374,7 @@ TEST_F(Eventual, AnOlderWriteOfWhoWasAwayBringsNothingBack) {
 }
 
 TEST_F(Eventual, WhereNothingIsDeletedNothingIsSaid) {
-  Do(kA, Write(Put{"k", "v"}));
+  Do(kA, Write(PutTxn("k", "v")));
   cluster.Run(Seconds(30));
   const VersionVector& held = cluster.host(kB)->replica().era(carts)->logs().have();
   EXPECT_EQ(held.origins().size(), 1u);  // no promises
@@ -382,14 +382,14 @@ TEST_F(Eventual, WhereNothingIsDeletedNothingIsSaid) {
 }
 
 TEST_F(Eventual, MoreReplicasThanThereAreIsRefused) {
-  ClientRequest write = Write(Put{"k", "v"});
+  ClientRequest write = Write(PutTxn("k", "v"));
   write.copies = Copies(4);
   EXPECT_EQ(Do(kA, write).refusal, Refusal::kTooFew);
 }
 
 TEST_F(Eventual, WhoeverWaitsIsToldWhenTheNamespaceGoes) {
   cluster.Isolate(kA);
-  ClientRequest write = Write(Put{"k", "v"});
+  ClientRequest write = Write(PutTxn("k", "v"));
   write.copies = kAllCopies;
   const RequestId waits = cluster.Ask(kB, write);
   cluster.Settle();

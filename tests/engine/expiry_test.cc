@@ -32,14 +32,14 @@ class Expiry : public testing::Test {
     return static_cast<std::uint64_t>(cluster.now().wall.ns / 1'000'000) + ms;
   }
   void PutFor(NodeId node, std::uint64_t ms) {
-    const std::string command = EncodeCommand(Put{"k", "v", After(ms)});
+    const std::string command = PutTxn("k", "v", After(ms));
     EXPECT_EQ(Do(node, RequestKind::kWrite, command).kind, OutcomeKind::kDone);
   }
   std::optional<std::string> ValueAt(NodeId node) {
-    const Outcome outcome = Do(node, RequestKind::kRead, EncodeQuery(Get{"k"}));
+    const Outcome outcome = Do(node, RequestKind::kRead, GetTxn("k"));
     EXPECT_EQ(outcome.kind, OutcomeKind::kDone) << NameOf(outcome.refusal);
     if (outcome.kind != OutcomeKind::kDone) return "no answer";
-    return DecodeReply(outcome.result.bytes()).value().rows.at(0).value;
+    return ValueIn(outcome.result);
   }
   void SwitchTo(Mode mode) {
     const std::uint32_t epoch = cluster.host(kA)->replica().group(kSpace)->mode().epoch;

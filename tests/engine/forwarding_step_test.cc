@@ -1,7 +1,7 @@
 // What the node that took a request does until it can answer: one state, one input, what must come out.
 #include <gtest/gtest.h>
 
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 #include "tests/engine/replica_fixture.h"
 
 namespace quorate::forwarding_step_test {

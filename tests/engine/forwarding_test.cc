@@ -50,8 +50,7 @@ class ForwardingTest : public testing::Test {
                         EncodeCatalogueCommand(DropNamespace{GroupId(number)}));
   }
   RequestId Put(NodeId at, std::uint32_t group) {
-    return cluster_.Ask(at, RequestKind::kWrite, GroupId(group),
-                        EncodeCommand(quorate::Put{"k", "v"}));
+    return cluster_.Ask(at, RequestKind::kWrite, GroupId(group), PutTxn("k", "v"));
   }
   Outcome Told(RequestId request) const {
     const Cluster::Answer* answer = cluster_.AnswerTo(request);
@@ -132,8 +131,7 @@ TEST_F(ForwardingTest, WhoWaitsForANamespaceThatIsDroppedIsToldSo) {
   };
   const RequestId write = Put(n3, 1);
   lose();
-  const RequestId read =
-      cluster_.Ask(n3, RequestKind::kRead, GroupId(1), EncodeQuery(quorate::Get{"k"}));
+  const RequestId read = cluster_.Ask(n3, RequestKind::kRead, GroupId(1), GetTxn("k"));
   lose();
   const RequestId other = Put(n3, 0);
   const RequestId drop = DropIt(n1, 1);
@@ -172,8 +170,7 @@ TEST_F(ForwardingTest, AStaleReadOfANamespaceThatWasJustBornIsAnsweredOnceItsBir
   cluster_.Settle();
   ASSERT_NE(cluster_.host(n3)->replica().group(GroupId(1)), nullptr);
   ASSERT_EQ(cluster_.host(n3)->machine(GroupId(1)), nullptr);
-  const RequestId read =
-      cluster_.Ask(n3, RequestKind::kStaleRead, GroupId(1), EncodeQuery(quorate::Get{"k"}));
+  const RequestId read = cluster_.Ask(n3, RequestKind::kStaleRead, GroupId(1), GetTxn("k"));
   cluster_.Settle();
   EXPECT_EQ(cluster_.AnswerTo(read), nullptr);
   cluster_.ReleaseDisk(n3);
@@ -188,8 +185,7 @@ TEST_F(ForwardingTest, WhoIsStartedAloneKnowsItsNamespaces) {
   cluster_.Restart(n3);
   cluster_.Run(Milliseconds(10));
   EXPECT_NE(cluster_.host(n3)->replica().catalogue().Find("a", nullptr), nullptr);
-  const RequestId read =
-      cluster_.Ask(n3, RequestKind::kStaleRead, GroupId(1), EncodeQuery(quorate::Get{"k"}));
+  const RequestId read = cluster_.Ask(n3, RequestKind::kStaleRead, GroupId(1), GetTxn("k"));
   cluster_.Settle();
   EXPECT_EQ(Told(read).kind, OutcomeKind::kDone);
 }

@@ -17,11 +17,7 @@ namespace {
 
 using Keys = std::map<std::string, std::string>;
 
-Entry EntryOf(const Steps& steps) {
-  TxnBatchWriter batch({});
-  batch.Add(HistoryOpOf(steps));
-  return CommandEntry(CommandOf(std::move(batch)));
-}
+Entry EntryOf(const Steps& steps) { return CommandEntry(OpsTxn({HistoryOpOf(steps)})); }
 
 // Counts the reads of the spans' indexes.
 class CountingMap final : public FakeMap {

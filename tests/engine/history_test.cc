@@ -19,13 +19,7 @@ using namespace std::string_literals;
 
 class History : public ::testing::Test {
  protected:
-  TxnResult RunTxn(const TxnOp& op) {
-    TxnBatchWriter batch({});
-    batch.Add(op);
-    std::vector<TxnResult> results;
-    EXPECT_TRUE(DecodeTxnResults(bed_.Do(CommandOf(std::move(batch))).results, results));
-    return results.at(0);
-  }
+  TxnResult RunTxn(const TxnOp& op) { return bed_.Do(OpsTxn({op})); }
   Result Send(const TxnOp& op) {
     Result result;
     EXPECT_TRUE(Decode(RunTxn(op).results.at(0).value.value_or(""), result));

@@ -3,10 +3,10 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/kv/v1/command.h"
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
 #include "tests/engine/manual_loader.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::host_release_test {
 namespace {
@@ -105,9 +105,7 @@ class Bench final : public WirePort, public ClientsPort {
     Handle(requests);
     return last_request;
   }
-  RequestId Put(std::string value) {
-    return Ask(RequestKind::kWrite, EncodeCommand(quorate::Put{"k", std::move(value)}));
-  }
+  RequestId Put(std::string_view value) { return Ask(RequestKind::kWrite, PutTxn("k", value)); }
   AppendRequest Append(std::uint64_t term, std::uint64_t prev, std::uint64_t count,
                        std::uint64_t commit = 0) const {
     AppendRequest request{.term = Term(term),
@@ -115,7 +113,7 @@ class Bench final : public WirePort, public ClientsPort {
                           .commit = Index(commit),
                           .entries = {}};
     for (std::uint64_t i = 1; i <= count; ++i) {
-      const std::string put = EncodeCommand(quorate::Put{"k", std::to_string(prev + i)});
+      const std::string put = PutTxn("k", std::to_string(prev + i));
       request.entries.push_back({Term(term), EntryKind::kCommand,
                                  Payload(EncodeEnvelope(SessionId(), SessionSeq(), put))});
     }
@@ -156,7 +154,7 @@ TEST(HostRelease, NothingLeavesBeforeTheBootIsDurable) {
   Bench b(3);
   b.Link(2);
   b.From(2, b.Append(1, 0, 1));
-  const RequestId stale = b.Ask(RequestKind::kStaleRead, EncodeQuery(Get{"k"}));
+  const RequestId stale = b.Ask(RequestKind::kStaleRead, GetTxn("k"));
   b.Ask(RequestKind::kCatalogue, "no such request in a namespace");
   EXPECT_TRUE(b.frames.empty());
   EXPECT_TRUE(b.answers.empty());
@@ -319,11 +317,11 @@ TEST(HostRelease, AReadSeesWhatItHasToSee) {
   }
   const RequestId put = b.Put("2");
   b.host->Handle(b.now, Persisted{b.log.SyncNext(1'000'000)});  // committed, applying
-  const RequestId read = b.Ask(RequestKind::kRead, EncodeQuery(Get{"k"}));
+  const RequestId read = b.Ask(RequestKind::kRead, GetTxn("k"));
   b.Work();
   ASSERT_TRUE(b.answers.contains(put) && b.answers.contains(read));
   EXPECT_GE(b.answers.at(read).serial, b.answers.at(put).serial);
-  EXPECT_EQ(DecodeReply(b.answers.at(read).result.bytes())->rows[0].value, "2");
+  EXPECT_EQ(ValueIn(b.answers.at(read).result), "2");
 }
 
 TEST(HostRelease, AnAnswerThatWaitedLeavesBeforeALaterOne) {
@@ -334,7 +332,7 @@ TEST(HostRelease, AnAnswerThatWaitedLeavesBeforeALaterOne) {
       b.Ask(RequestKind::kSwitchMode, Encode(SwitchMode{Mode::kEventual, 0}));
   b.Sync();
   b.Work();
-  const RequestId held = b.Ask(RequestKind::kStaleRead, EncodeQuery(Get{"k"}));
+  const RequestId held = b.Ask(RequestKind::kStaleRead, GetTxn("k"));
   b.Work();
   ASSERT_EQ(b.host->held().replies, 2u);
   const RequestId create =
@@ -380,7 +378,7 @@ TEST(HostRelease, AnAcknowledgementOfAFailedWriteIsNeverSent) {
 TEST(HostRelease, AnAnswerThatWaitedForAFailedWriteIsUnknown) {
   // A stale read was answered by the state machine, but the answer waits for the boot.
   Bench b(3);
-  const RequestId read = b.Ask(RequestKind::kStaleRead, EncodeQuery(Get{"k"}));
+  const RequestId read = b.Ask(RequestKind::kStaleRead, GetTxn("k"));
   b.Work();
   ASSERT_TRUE(b.answers.empty());
   EXPECT_EQ(b.host->held().replies, 1u);
@@ -423,7 +421,7 @@ TEST(HostRelease, AMapThatFailsStopsTheNode) {
 TEST(HostRelease, AReadErrorDelaysTheReadUntilItHasPassed) {
   Bench b(1);
   b.Lead();
-  const RequestId read = b.Ask(RequestKind::kRead, EncodeQuery(Get{"k"}));
+  const RequestId read = b.Ask(RequestKind::kRead, GetTxn("k"));
   b.map.fail_reads = true;
   b.Work();
   EXPECT_FALSE(b.host->stopped());
@@ -488,14 +486,13 @@ TEST(HostRelease, AWriteThatSurvivedUnansweredIsAppliedOnce) {
   EXPECT_FALSE(b.answers.contains(put));
   b.Lead();
   b.Work();
-  const absl::StatusOr<Payload> now = b.host->machine(kGroup)->Answer(EncodeQuery(Get{"k"}));
-  const KvReply reply = *DecodeReply(now->bytes());
-  EXPECT_EQ(reply.rows[0].value, "2");
-  EXPECT_EQ(reply.revision, Revision(2));
+  const absl::StatusOr<Payload> now = b.host->machine(kGroup)->Answer(GetTxn("k"));
+  EXPECT_EQ(ValueIn(*now), "2");
+  EXPECT_EQ(TxnResultOf(*now).revision, Revision(2));
 }
 
-RequestId PutKey(Bench& b, std::string key, std::string value = "v") {
-  return b.Ask(RequestKind::kWrite, EncodeCommand(Put{std::move(key), std::move(value)}));
+RequestId PutKey(Bench& b, std::string_view key, std::string_view value = "v") {
+  return b.Ask(RequestKind::kWrite, PutTxn(key, value));
 }
 
 void Settle(Bench& b) {

@@ -75,7 +75,7 @@ struct Parts final : ClientsPort {
   void Answer(RequestId /*request*/, const Outcome& /*outcome*/) override {}
 
   void QueueEachKindOfRead() {
-    const Put put{"k", "v", 5000};
+    const std::string put = PutTxn("k", "v", 5000);
     if (mode == Mode::kStrong) {
       queue.PushBack(
           Apply{kGroup, kSpace.generation, {}, Index(1), {OpenEntry(), CommandEntry(put, 1, 1)}});
@@ -86,12 +86,10 @@ struct Parts final : ClientsPort {
       const OriginEntry entry{Stamp(1), Payload(EncodeWrites(writes))};
       queue.PushBack(
           MergeEntries{kGroup, 0, {}, OriginId(2), OriginSeq(1), {entry}, kSpace.generation});
-      queue.PushBack(
-          Prepare{kGroup, VersionOf(0, OriginId(1), Stamp(2)), Payload(EncodeCommand(put))});
+      queue.PushBack(Prepare{kGroup, VersionOf(0, OriginId(1), Stamp(2)), Payload(put)});
       queue.PushBack(FindWaste{kGroup, 0, Stamp(1), 10});
     }
-    queue.PushBack(
-        RunQuery{PortRequest(3), kGroup, {}, {{RequestId(1), Payload(EncodeQuery(Get{"k"}))}}});
+    queue.PushBack(RunQuery{PortRequest(3), kGroup, {}, {{RequestId(1), Payload(GetTxn("k"))}}});
     states.AddOpening(kNextSpace);
     queue.PushBack(SwitchGeneration{kGroup, kNextSpace.generation, {}, {.mode = mode}});
   }
@@ -180,7 +178,7 @@ std::optional<StopReason> RunUntilStopped(Parts& parts) {
 
 TEST(HostWorker, AnyFailedWriteOrDeletionStopsTheNodeAsAStorageFailure) {
   Bed source;
-  source.Do(Put{"k", "v"});
+  source.Do(PutTxn("k", "v"));
   const auto chunk = StateMachine::ReadChunk(**source.map.Pin(kTestSpace), {}, 1 << 20);
   ASSERT_TRUE(chunk.ok());
   constexpr int kWrites = 5;  // a batch, a switch, two for the chunk, and the deletion

@@ -4,7 +4,6 @@
 
 #include "engine/eventual/collect.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/v1/execute.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/overlay.h"
 #include "tests/engine/install_whole.h"
@@ -18,10 +17,6 @@ using S = ReplyStatus;
 Entry ExpireEntry(std::uint64_t upto_ms) {
   return {Term(1), EntryKind::kExpire, Payload(Encode(Expire{upto_ms}))};
 }
-ReplyRow Until(ReplyRow row, std::uint64_t expiry_ms) {
-  row.expiry_ms = expiry_ms;
-  return row;
-}
 
 struct ExpiryBed : Bed {
   using Bed::Bed;
@@ -31,71 +26,73 @@ struct ExpiryBed : Bed {
 
 TEST(KvExpiry, ARowIsThereUntilTheLogSaysThatItsTimeHasCome) {
   ExpiryBed bed;
-  EXPECT_EQ(bed.Do(Put{"k", "v", 100}), ReplyOf(S::kOk, 1, {Written("k", 1)}));
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kOk, 1, {Until(Found("k", 1, "v"), 100)}));
+  EXPECT_EQ(bed.Do(PutTxn("k", "v", 100)), Written(1, 1));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 1, Found(1, "v", 100)));
   bed.Expire(99);
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kOk, 1, {Until(Found("k", 1, "v"), 100)}));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 1, Found(1, "v", 100)));
   bed.Expire(100);
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kNotFound, 2, {Absent("k")}));
-  EXPECT_EQ(bed.Ask(Range{"", "", 0}), ReplyOf(S::kOk, 2, {}));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 2, Absent()));
+  EXPECT_EQ(bed.Scan(), OpResult());
   EXPECT_EQ(bed.Stored(Table::kRow) + bed.Stored(Table::kExpiry), 0u);
   EXPECT_EQ(bed.machine.next_expiry_ms(), 0u);
 }
 
 TEST(KvExpiry, EveryWriteSaysAnewHowLongItsRowStays) {
   ExpiryBed bed;
-  bed.Do(Put{"k", "1", 100});
-  bed.Do(Put{"k", "2"});
+  bed.Do(PutTxn("k", "1", 100));
+  bed.Do(PutTxn("k", "2"));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 0u);
-  bed.Do(CasValue{"k", "2", "3", 300});
+  bed.Do(PutIfTxn(IfValue("k", "2"), "3", 300));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 300u);
-  bed.Do(CasVersion{"k", At(3), "4", 200});
+  bed.Do(PutIfTxn(IfVersion("k", At(3)), "4", 200));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 200u);
-  bed.Do(PutIfAbsent{"other", "5", 150});
+  bed.Do(PutIfTxn(IfAbsent("other"), "5", 150));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 150u);
-  bed.Do(Batch{{}, {{"k", "6", 400}, {"other", std::nullopt}}});
+  bed.Do(OpsTxn({PutOp{"k", "6", TtlUntil(400)}, DeleteOp{"other"}}));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 400u);
   EXPECT_EQ(bed.Stored(Table::kExpiry), 1u);
-  bed.Do(Delete{"k"});
+  bed.Do(DeleteTxn("k"));
   EXPECT_EQ(bed.Stored(Table::kExpiry), 0u);
 }
 
-TEST(KvExpiry, AnIncrementKeepsTheExpiryAndTellsIt) {
+TEST(KvExpiry, AnIncrementKeepsTheExpiry) {
   ExpiryBed bed;
-  bed.Do(Put{"n", "1", 100});
-  EXPECT_EQ(bed.Do(Increment{"n", 1}), ReplyOf(S::kOk, 2, {Until(Found("n", 2, "2"), 100)}));
+  bed.Do(PutTxn("n", "1", 100));
+  EXPECT_EQ(bed.Do(IncrementTxn("n", 1)), Written(2, 2, 2));
+  EXPECT_EQ(bed.Read("n"), Found(2, "2", 100));
   bed.Expire(100);
-  EXPECT_EQ(bed.Do(Increment{"n", 1}), ReplyOf(S::kOk, 4, {Found("n", 4, "1")}));
+  EXPECT_EQ(bed.Do(IncrementTxn("n", 1)), Written(4, 4, 1));
+  EXPECT_EQ(bed.Read("n"), Found(4, "1"));
 }
 
 TEST(KvExpiry, SetExpiryKeepsTheValueAndMakesANewVersion) {
   ExpiryBed bed;
-  EXPECT_EQ(bed.Do(SetExpiry{"k", 100}), ReplyOf(S::kNotFound, 0, {Absent("k")}));
-  bed.Do(Put{"k", "v"});
-  EXPECT_EQ(bed.Do(SetExpiry{"k", 100}), ReplyOf(S::kOk, 2, {Written("k", 3)}));
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kOk, 2, {Until(Found("k", 3, "v"), 100)}));
-  EXPECT_EQ(bed.Do(SetExpiry{"k", 0}), ReplyOf(S::kOk, 3, {Written("k", 4)}));
+  EXPECT_EQ(bed.Do(OpsTxn({ExpireOp{"k", TtlUntil(100)}})), ReplyOf(S::kOk, 0, Absent()));
+  bed.Do(PutTxn("k", "v"));
+  EXPECT_EQ(bed.Do(ExpireTxn("k", 100)), Written(2, 3));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 2, Found(3, "v", 100)));
+  EXPECT_EQ(bed.Do(ExpireTxn("k", 0)), Written(3, 4));
   bed.Expire(1000);
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kOk, 3, {Found("k", 4, "v")}));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 3, Found(4, "v")));
 }
 
 TEST(KvExpiry, WhatIsOverIsAbsentToEveryCommand) {
   KvLimits limits;
   limits.max_expired_rows = 1;  // so that most of them stand there still
   ExpiryBed bed(limits);
-  for (const char* key : {"a", "b", "c", "d", "e", "f", "g"}) bed.Do(Put{key, "v", 100});
+  for (const char* key : {"a", "b", "c", "d", "e", "f", "g"}) bed.Do(PutTxn(key, "v", 100));
   bed.Expire(100);
   EXPECT_EQ(bed.Stored(Table::kRow), 6u);
-  EXPECT_EQ(bed.Do(Delete{"b"}), ReplyOf(S::kNotFound, 8, {Absent("b")}));
-  EXPECT_EQ(bed.Do(SetExpiry{"b", 0}), ReplyOf(S::kNotFound, 8, {Absent("b")}));
-  EXPECT_EQ(bed.Do(CasValue{"b", "v", "w"}), ReplyOf(S::kConditionFailed, 8, {Absent("b")}));
-  EXPECT_EQ(bed.Do(CasValue{"b", std::nullopt, "w"}).status, S::kOk);
-  EXPECT_EQ(bed.Do(CasVersion{"c", Version{}, "w"}).status, S::kOk);
-  EXPECT_EQ(bed.Do(PutIfAbsent{"d", "w"}).status, S::kOk);
-  EXPECT_EQ(bed.Do(Batch{{{"e", std::monostate{}}}, {{"e", "w"}}}).status, S::kOk);
-  const KvReply refused = bed.Do(Batch{{{"f", std::string("v")}}, {{"f", "w"}}});
-  EXPECT_EQ(refused, ReplyOf(S::kConditionFailed, 12, {Absent("f")}));
-  EXPECT_EQ(bed.Ask(Range{"", "", 0}).rows.size(), 4u);
+  EXPECT_EQ(bed.Do(DeleteTxn("b")), ReplyOf(S::kOk, 8, Absent()));
+  EXPECT_EQ(bed.Do(OpsTxn({ExpireOp{"b"}})), ReplyOf(S::kOk, 8, Absent()));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfValue("b", "v"), "w")), ReplyOf(S::kConditionFailed, 8, Absent()));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfAbsent("b"), "w")).status, S::kOk);
+  EXPECT_EQ(bed.Do(PutIfTxn(IfVersion("c", Version{}), "w")).status, S::kOk);
+  EXPECT_EQ(bed.Do(PutIfTxn(IfAbsent("d"), "w")).status, S::kOk);
+  EXPECT_EQ(bed.Do(OpsTxn({GuardOp{IfAbsent("e")}, PutOp{"e", "w"}})).status, S::kOk);
+  const TxnResult refused = bed.Do(PutIfTxn({"f", TxnCompare::Test::kPresent}, "w"));
+  EXPECT_EQ(refused, ReplyOf(S::kConditionFailed, 12, Absent()));
+  EXPECT_EQ(bed.Scan().rows.size(), 4u);
   bed.ExpectDigestFromScratch();
 }
 
@@ -103,10 +100,10 @@ TEST(KvExpiry, AnEntryRemovesSoManyRowsInOrderOfTheirEnd) {
   KvLimits limits;
   limits.max_expired_rows = 2;
   ExpiryBed bed(limits);
-  bed.Do(Put{"a", "v", 30});
-  bed.Do(Put{"b", "v", 10});
-  bed.Do(Put{"c", "v", 20});
-  bed.Do(Put{"d", "v", 99});
+  bed.Do(PutTxn("a", "v", 30));
+  bed.Do(PutTxn("b", "v", 10));
+  bed.Do(PutTxn("c", "v", 20));
+  bed.Do(PutTxn("d", "v", 99));
   bed.Expire(50);
   EXPECT_EQ(bed.machine.next_expiry_ms(), 30u);
   EXPECT_EQ(bed.machine.revision(), Revision(5));
@@ -121,8 +118,8 @@ TEST(KvExpiry, TheDateNeverGoesBackAndWhatIsWrittenTooLateIsThereForNobody) {
   bed.Expire(100);
   bed.Expire(50);
   EXPECT_EQ(bed.machine.expired_before(), 100u);
-  EXPECT_EQ(bed.Do(Put{"k", "v", 70}), ReplyOf(S::kOk, 1, {Written("k", 3)}));
-  EXPECT_EQ(bed.Ask(Get{"k"}), ReplyOf(S::kNotFound, 1, {Absent("k")}));
+  EXPECT_EQ(bed.Do(PutTxn("k", "v", 70)), Written(1, 3));
+  EXPECT_EQ(bed.Ask(GetTxn("k")), ReplyOf(S::kOk, 1, Absent()));
   EXPECT_EQ(bed.machine.next_expiry_ms(), 70u);  // so that somebody removes it
 }
 
@@ -133,10 +130,11 @@ TEST(KvExpiry, OneBatchIsWhatSingleEntriesAre) {
   ExpiryBed whole(limits);
   std::vector<Entry> entries;
   for (std::uint64_t i = 0; i < 6; ++i)
-    entries.push_back(CommandEntry(Put{std::string(1, static_cast<char>('a' + i)), "v", 60 - i}));
+    entries.push_back(
+        CommandEntry(PutTxn(std::string(1, static_cast<char>('a' + i)), "v", 60 - i)));
   entries.push_back(ExpireEntry(57));
-  entries.push_back(CommandEntry(Put{"f", "again", 56}));
-  entries.push_back(CommandEntry(Put{"a", "stays"}));
+  entries.push_back(CommandEntry(PutTxn("f", "again", 56)));
+  entries.push_back(CommandEntry(PutTxn("a", "stays")));
   entries.push_back(ExpireEntry(60));
   for (const Entry& entry : entries) single.ApplyAll({entry});
   whole.ApplyAll(entries);
@@ -149,35 +147,35 @@ TEST(KvExpiry, OneBatchIsWhatSingleEntriesAre) {
 TEST(KvExpiry, ARetryIsAnsweredAsBeforeThoughTheRowIsOver) {
   ExpiryBed bed;
   const std::uint64_t session = bed.OpenSession();
-  const ApplyResult first = bed.ApplyOne(CommandEntry(Put{"k", "v", 10}, session, 1));
+  const ApplyResult first = bed.ApplyOne(CommandEntry(PutTxn("k", "v", 10), session, 1));
   bed.Expire(10);
-  const ApplyResult again = bed.ApplyOne(CommandEntry(Put{"k", "v", 10}, session, 1));
+  const ApplyResult again = bed.ApplyOne(CommandEntry(PutTxn("k", "v", 10), session, 1));
   EXPECT_EQ(again.reply, first.reply);
   EXPECT_EQ(again.took_effect, first.index);
-  EXPECT_EQ(bed.Ask(Get{"k"}).status, S::kNotFound);
+  EXPECT_EQ(bed.Read("k"), Absent());
 }
 
 TEST(KvExpiry, AReopenedMachineKnowsTheDateAndWhatComesNext) {
   KvLimits limits;
   limits.max_expired_rows = 1;
   ExpiryBed bed(limits);
-  bed.Do(Put{"a", "v", 10});
-  bed.Do(Put{"b", "v", 20});
-  bed.Do(Put{"c", "v", 90});
+  bed.Do(PutTxn("a", "v", 10));
+  bed.Do(PutTxn("b", "v", 20));
+  bed.Do(PutTxn("c", "v", 90));
   bed.Expire(50);
   bed.Reopen();
   EXPECT_EQ(bed.machine.expired_before(), 50u);
   EXPECT_EQ(bed.machine.next_expiry_ms(), 20u);
-  EXPECT_EQ(bed.Ask(Range{"", "", 0}).rows, std::vector{Until(Found("c", 3, "v"), 90)});
+  EXPECT_EQ(bed.Scan().rows, (std::vector<ReplyRow>{{"c", At(3), "v", 90}}));
 }
 
 TEST(KvExpiry, AStateThatIsSentBringsItAllAlong) {
   KvLimits limits;
   limits.max_expired_rows = 1;
   ExpiryBed bed(limits);
-  bed.Do(Put{"a", "v", 10});
-  bed.Do(Put{"b", "v", 20});
-  bed.Do(Put{"c", "v", 90});
+  bed.Do(PutTxn("a", "v", 10));
+  bed.Do(PutTxn("b", "v", 20));
+  bed.Do(PutTxn("c", "v", 90));
   bed.Expire(50);
   constexpr MapSpace kTarget{GroupId(3), Generation(2)};
   FakeMap map;
@@ -232,7 +230,7 @@ struct EraBed {
     ASSERT_EQ(machine.mode().mode, Mode::kStrong);
   }
   std::optional<std::string> ValueAt(std::uint64_t date_ms) const {
-    return Decoded(*machine.Answer(EncodeQuery(Get{"k"}), date_ms)).rows.at(0).value;
+    return ValueIn(*machine.Answer(GetTxn("k"), date_ms));
   }
   std::size_t Stored() { return map.Raw(kTestSpace, Table::kRow).size(); }
 
@@ -354,14 +352,13 @@ TEST(EraExpiry, ADeleteFindsNothingWhereTheRowWasOver) {
   bed.Merge(kA, 10, {PutUntil("v", 100)});
   const auto status_of_delete_at = [&](std::uint64_t ms) {
     const Version version = VersionOf(0, kB, StampAt(ms));
-    return Decoded(bed.machine.Prepare(version, EncodeCommand(Delete{"k"}))->reply).status;
+    return TxnResultOf(bed.machine.Prepare(version, DeleteTxn("k"))->reply).results.at(0).status;
   };
-  EXPECT_EQ(status_of_delete_at(99), S::kOk);
+  EXPECT_EQ(status_of_delete_at(99), OpStatus::kOk);
   EraBed later;
   later.Merge(kA, 10, {PutUntil("v", 100)});
-  const auto prepared =
-      later.machine.Prepare(VersionOf(0, kB, StampAt(100)), EncodeCommand(Delete{"k"}));
-  EXPECT_EQ(Decoded(prepared->reply).status, S::kNotFound);
+  const auto prepared = later.machine.Prepare(VersionOf(0, kB, StampAt(100)), DeleteTxn("k"));
+  EXPECT_EQ(TxnResultOf(prepared->reply).results.at(0), Absent());
   EventualWrites writes;
   ASSERT_TRUE(DecodeWrites(prepared->writes.bytes(), writes));
   EXPECT_EQ(writes[0].replaced, VersionOf(0, kA, StampAt(10)));  // it stands there all the same
@@ -376,13 +373,6 @@ TEST(EraExpiry, WhatWasOverStaysSoInTheStrongEraThatFollows) {
   EXPECT_EQ(bed.machine.next_expiry_ms(), 100u);  // whoever leads sees to it that it goes
   bed.Apply(EntryKind::kExpire, Encode(Expire{160}));
   EXPECT_EQ(bed.Stored(), 0u);
-}
-
-TEST(EraExpiry, WhoAsksWhatStandsThereIsRefused) {
-  const std::string command = EncodeCommand(SetExpiry{"k", 100});
-  CommandView view;
-  ASSERT_TRUE(DecodeCommandView(command, view));
-  EXPECT_FALSE(IsUnconditional(view));
 }
 
 // Nothing can bring back what a former era has deleted: reads should not have to pass over it for ever.

@@ -33,11 +33,7 @@ OriginEntry EntryOf(std::uint64_t stamp, const EventualWrite& write) {
 Entry LogEntryOf(const LateEntry& entry) {
   return {Term(1), EntryKind::kLate, Payload(EncodeLateEntry(entry))};
 }
-Command CommandWith(const TxnOp& op) {
-  TxnBatchWriter batch(TxnClock{.now_ms = 1});
-  batch.Add(Txn{{}, {op}, {}});
-  return CommandOf(std::move(batch));
-}
+std::string CommandWith(const TxnOp& op) { return EncodeTxns({TxnOf({op})}, {.now_ms = 1}); }
 
 // It is born strong, so odd eras are eventual.
 struct Store : Bed {
@@ -51,17 +47,16 @@ struct Store : Bed {
     const std::vector<ApplyResult> results = ApplyAll({log.back()});
     return results.empty() ? Payload() : results.front().reply;
   }
-  KvReply Strong(const Command& command) {
-    return Decoded(Log(EntryKind::kCommand,
-                       EncodeEnvelope({}, {}, EncodeCommand(command), machine.mode().era)));
+  TxnResult Strong(const std::string& command) {
+    return TxnResultOf(
+        Log(EntryKind::kCommand, EncodeEnvelope({}, {}, command, machine.mode().era)));
   }
   // Through node 3, whose last fallback write has this timestamp.
-  KvReply Submit(const Txn& txn, std::uint64_t last_fallback = 0) {
-    TxnBatchWriter batch(TxnClock{.now_ms = 1});
-    batch.Add(txn);
-    return Decoded(Log(EntryKind::kCommand,
-                       EncodeEnvelope({}, {}, std::move(batch).Finish(), machine.mode().era, {}, {},
-                                      Submitter{OriginId(3), Stamp(last_fallback)})));
+  TxnResult Submit(const Txn& txn, std::uint64_t last_fallback = 0) {
+    return TxnResultOf(
+        Log(EntryKind::kCommand,
+            EncodeEnvelope({}, {}, EncodeTxns({txn}, {.now_ms = 1}), machine.mode().era, {}, {},
+                           Submitter{OriginId(3), Stamp(last_fallback)})));
   }
   void ExpireUpTo(std::uint64_t ms) { Log(EntryKind::kExpire, Encode(Expire{ms, is_version7})); }
   LateStatus Run(const LateEntry& entry) {
@@ -105,9 +100,7 @@ struct Store : Bed {
     return Run(Page(version.era, version.origin, {EntryOf(version.ord, write)}));
   }
 
-  std::string Value(const std::string& key = "k") const {
-    return Ask(Get{key}).rows.at(0).value.value_or("-");
-  }
+  std::string Value(const std::string& key = "k") const { return Read(key).value.value_or("-"); }
   std::vector<Conflict> Records() const {
     std::vector<Conflict> records;
     for (std::optional<std::string> from = ""; from;) {
@@ -156,9 +149,9 @@ TEST(LateRule, AnAppliedWriteGetsAStrongVersionAndKeepsItsRank) {
   EXPECT_EQ(store.machine.revision(), Next(before));
   store.Reopen();
   store.Late({1, 11, 3}, PutOf("k", "second"));
-  EXPECT_EQ(store.Ask(Get{"k"}).rows.at(0).version, (Version{2, store.next() - 1, 0}));
+  EXPECT_EQ(store.Read("k").version, (Version{2, store.next() - 1, 0}));
   EXPECT_EQ(store.Summary(), "second");
-  store.Strong(Put{"k", "strong"});
+  store.Strong(PutTxn("k", "strong"));
   store.Late({1, 12, 3}, DeleteOf("k"));
   EXPECT_EQ(store.Summary(), "strong, delete outranked");
   EXPECT_TRUE(store.Records().at(0).winner.is_strong);
@@ -166,25 +159,22 @@ TEST(LateRule, AnAppliedWriteGetsAStrongVersionAndKeepsItsRank) {
 }
 
 TEST(LateRule, NoStrongDeleteIsUndoneWhateverTheKeyHeld) {
-  const std::vector<Command> deletes = {Delete{"k"},
-                                        Batch{{}, {{"k", std::nullopt}}},
-                                        CommandWith(DeleteOp{"k"}),
-                                        CommandWith(PutOp{"k", "v", {Ttl::Kind::kClusterTime, 1}}),
-                                        CommandWith(DeleteRangeOp{"a", "z"}),
-                                        Put{"k", "expires", 7}};
+  const std::vector<std::string> deletes = {
+      DeleteTxn("k"), CommandWith(PutOp{"k", "v", {Ttl::Kind::kClusterTime, 1}}),
+      CommandWith(DeleteRangeOp{"a", "z"}), PutTxn("k", "expires", 7)};
   for (const EventualWrite& held :
        {PutOf("other", "v"), PutOf("k", "v"), PutOf("k", "v", {}, 5), DeleteOf("k")}) {
-    for (const Command& command : deletes) {
+    for (const std::string& command : deletes) {
       for (const bool is_removed : {false, true}) {
         Switched store(held);
         // One row is removed at a time, so these keep an expired "k" in the store.
-        for (const char* const key : {"0", "1"}) store.Strong(Put{key, "v", 1});
+        for (const char* const key : {"0", "1"}) store.Strong(PutTxn(key, "v", 1));
         store.ExpireUpTo(5);
         store.Strong(command);
         store.ExpireUpTo(7);
         if (is_removed) store.ExpireUpTo(7);
         store.Late({1, 30, 3}, PutOf("k", "late"));
-        EXPECT_TRUE(store.Summary().starts_with("-, late ")) << Render(command);
+        EXPECT_TRUE(store.Summary().starts_with("-, late ")) << testing::PrintToString(command);
       }
     }
   }
@@ -248,15 +238,15 @@ TEST(LateRule, ARefreshRevivesAValueThatHasOnlyExpired) {
 }
 
 TEST(LateRule, ARefreshUndoesNoWriteOrDelete) {
-  for (const Command& command : {Command(Delete{"k"}), Command(Put{"k", "other", 7}),
-                                 CommandWith(DeleteRangeOp{"a", "z"})}) {
+  for (const std::string& command :
+       {DeleteTxn("k"), PutTxn("k", "other", 7), CommandWith(DeleteRangeOp{"a", "z"})}) {
     Switched store(PutOf("k", "v", {}, 5));
     store.is_version7 = true;
     store.ExpireUpTo(5);
     store.Strong(command);
     store.ExpireUpTo(7);
     store.Late({1, 30, 3}, {"k", "v", 50, {}, true, {1, 20, 1}});
-    EXPECT_TRUE(store.Summary().starts_with("-, v ")) << Render(command);
+    EXPECT_TRUE(store.Summary().starts_with("-, v ")) << testing::PrintToString(command);
     EXPECT_TRUE(store.Records().at(0).is_refresh);
   }
 }
@@ -264,9 +254,9 @@ TEST(LateRule, ARefreshUndoesNoWriteOrDelete) {
 TEST(LateRule, ExpiriesOfOtherKeysListNoWrite) {
   Switched store;
   store.is_version7 = true;
-  store.Strong(Delete{"deleted"});
+  store.Strong(DeleteTxn("deleted"));
   for (const char* const key : {"a", "b", "c"}) {
-    store.Strong(Put{key, "v", 1});
+    store.Strong(PutTxn(key, "v", 1));
     store.EditState([](LateState& late) { late.expiries.rows.count = KvLimits().max_markers - 1; });
     store.ExpireUpTo(1);
   }
@@ -296,7 +286,7 @@ TEST(LateRule, AFallbackWriteOutranksOnlyTheEarlierPlainWritesOfItsNode) {
     Store store;
     store.is_version7 = true;
     store.Allow();
-    store.Strong(Put{"k", "seen"});
+    store.Strong(PutTxn("k", "seen"));
     const Version base = store.base();
     store.Submit(one.txn, one.last_fallback);
     store.Late({0, 10, one.origin}, PutOf("k", "first", base));
@@ -314,7 +304,7 @@ TEST(LateRule, ARefreshOfItsOwnNodeDoesNotExposeALock) {
   store.is_version7 = true;
   store.Allow();
   const Version base = store.base();
-  store.Strong(Put{"k", "lock"});
+  store.Strong(PutTxn("k", "lock"));
   for (int i = 0; i < 2; ++i) store.Submit({{}, {ExpireOp{"k", {Ttl::Kind::kRelative, 5}}}, {}});
   store.Late({0, 10, 3}, DeleteOf("k", base));
   EXPECT_EQ(store.Summary(), "lock, delete outranked");
@@ -337,7 +327,7 @@ TEST(LateRule, AFallbackRefreshChangesOnlyTheExpiryTimeAndLosesToWritesInEitherO
       Store store;
       store.is_version7 = true;
       store.Allow();
-      store.Strong(Put{"k", "v", 5});
+      store.Strong(PutTxn("k", "v", 5));
       const Version base = store.base();
       const EventualWrite refresh{"k", "v", 50, base, true, {0, base.ord, 0}};
       if (is_refresh_first) store.Late({0, 20, 3}, refresh);
@@ -349,7 +339,7 @@ TEST(LateRule, AFallbackRefreshChangesOnlyTheExpiryTimeAndLosesToWritesInEitherO
   Store store;
   store.is_version7 = true;
   store.Allow();
-  store.Strong(Put{"k", "v", 5});
+  store.Strong(PutTxn("k", "v", 5));
   const Version base = store.base();
   store.Submit({{}, {PutOp{"k", "in doubt", {Ttl::Kind::kRelative, 5}}}, {}});
   store.Late({0, 10, 3}, {"k", "v", 50, base, true, {0, base.ord, 0}});
@@ -361,7 +351,7 @@ TEST(LateRule, AFallbackRefreshUndoesNoLateDeleteBelowTheFloor) {
   Store store;
   store.is_version7 = true;
   store.Allow();
-  store.Strong(Put{"k", "v", 5});
+  store.Strong(PutTxn("k", "v", 5));
   const Version early = store.base();
   store.Strong(CommandWith(DeleteRangeOp{"x", "z"}));
   const Version later = store.base();
@@ -439,7 +429,7 @@ TEST(LateRule, FallbackWritesFollowTheWholeHistoryInAnyBatches) {
         store.Run(ClearLateList{store.late().listed});
         listed.clear();
       } else if (step < 6) {
-        store.Strong(is_put ? Command(Put{key, write.value, expiry_ms}) : Delete{key});
+        store.Strong(is_put ? PutTxn(key, write.value, expiry_ms) : DeleteTxn(key));
         last = write;
       } else {
         write.rank = {stamp - dice.Roll(std::min<std::uint64_t>(stamp, 6)), stamp};
@@ -487,7 +477,7 @@ TEST(LateCursors, StartAtTheCutAndLetAPageCountOnce) {
   EXPECT_EQ(store.Run(wrong), LateStatus::kMalformed);
   EXPECT_EQ(store.Summary(), "-");
   EXPECT_EQ(store.Run(page), LateStatus::kDone);
-  store.Strong(Put{"k", "strong"});
+  store.Strong(PutTxn("k", "strong"));
   EXPECT_EQ(store.Run(page), LateStatus::kChanged);
   EXPECT_EQ(store.Summary(), "strong");
   EXPECT_EQ(store.late().lost, 2U);
@@ -535,15 +525,15 @@ TEST(LateCursors, StopOnceAPageHasDisplacedMuch) {
 
 TEST(LateDebts, AnEraAndItsMarkersLastUntilTheLastDebtEnds) {
   Store store;
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   store.ToEventual();
   EXPECT_EQ(store.late(), LateState());
   store.ToStrong({kAbsentee, NodeId(4)});
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   store.Settle(1);
   store.Late({1, 30, 4}, PutOf("k", "late"));
   store.Run(CancelDebts{NodeId(4)});
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   EXPECT_EQ(store.Late({1, 31, 4}, PutOf("k", "removed")), LateStatus::kNotOpen);
   EXPECT_EQ(store.Summary(), "-, late outranked");
   EXPECT_EQ(store.map.Raw(kTestSpace, Table::kLate).size(), 1U);
@@ -566,7 +556,7 @@ TEST(LateDebts, DelayedCopiesChangeNothing) {
 
 TEST(LateDebts, ExcludeAHistory) {
   Store store;
-  const Command configure = CommandWith(HistoryOpOf(history::Configure()));
+  const std::string configure = CommandWith(HistoryOpOf(history::Configure()));
   store.Allow();
   store.Strong(configure);
   store.Deny();
@@ -586,7 +576,7 @@ TEST(LateMarkers, TheOlderSetGivesWayToTheFloor) {
   const auto fill_with = [&store](const char* key) {
     store.EditState(
         [](LateState& late) { late.markers.rows.count = kDefaultKvLimits.max_markers - 1; });
-    store.Strong(Delete{key});
+    store.Strong(DeleteTxn(key));
   };
   fill_with("k");
   store.Late({1, 30, 3}, PutOf("k", "first"));
@@ -598,7 +588,7 @@ TEST(LateMarkers, TheOlderSetGivesWayToTheFloor) {
 
 TEST(LateList, IsPagedAndClearedOnlyAsItWasRead) {
   Switched store;
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   for (std::uint64_t stamp = 1; stamp <= 250; ++stamp) store.Late({1, stamp, 3}, PutOf("k", "v"));
   EXPECT_EQ(store.Records().size(), 250U);
   EXPECT_EQ(store.Run(ClearLateList{249}), LateStatus::kChanged);
@@ -612,7 +602,7 @@ TEST(LateList, IsPagedAndClearedOnlyAsItWasRead) {
 TEST(LateList, WhenFullBlocksFallbackButNoDrain) {
   Switched store;
   store.EditState([](LateState& late) { late.list.bytes = kDefaultKvLimits.max_late_list_bytes; });
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   store.Late({1, 30, 3}, PutOf("k", "v"));
   EXPECT_EQ(store.Allow(), LateStatus::kFull);
   EXPECT_EQ(store.Late({1, 31, 3}, PutOf("k", "v")), LateStatus::kDone);
@@ -622,7 +612,7 @@ TEST(LateList, WhenFullBlocksFallbackButNoDrain) {
 
 TEST(LateList, AndTheMarkersTravelInSnapshots) {
   Switched store;
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   store.Late({1, 30, 3}, PutOf("k", "first"));
   Store copy;
   for (StateMachine::Chunk chunk; !chunk.last;) {
@@ -702,7 +692,7 @@ TEST(LateLayouts, AreFixed) {
                              "01000100"
                              "000100000000" +
                              std::string(44, '0') + "01000100"));
-  store.Strong(Delete{"k"});
+  store.Strong(DeleteTxn("k"));
   EXPECT_EQ(stored(Table::kLate, "ak"), "0003000001");
   store.Late({0, 10, 3}, PutOf("k", "v", FallbackBase(0, Index(1)), 8));
   EXPECT_EQ(stored(Table::kLate, 'l' + TombstoneKey({0, 10, 3}, "k")), "010008000300010176");

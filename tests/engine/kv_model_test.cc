@@ -1,5 +1,6 @@
 // Random logs against a reference: the naive state machine that the specification describes, on std::map,
 // with no batches, no overlay and no encoding. The real one crashes, falls back and replays at any point.
+#include <algorithm>
 #include <charconv>
 #include <map>
 
@@ -7,6 +8,7 @@
 
 #include "engine/base/match.h"
 #include "engine/kv/expire.h"
+#include "engine/kv/owned_txn.h"
 #include "tests/engine/kv_testing.h"
 
 namespace quorate::kv_model_test {
@@ -19,6 +21,7 @@ struct ModelRow {
   std::string value;
   std::uint64_t expiry_ms = 0;
 };
+using ModelRows = std::map<std::string, std::optional<ModelRow>, std::less<>>;
 struct ModelSession {
   std::uint64_t max_seq = 0;
   std::uint64_t floor = 0;
@@ -66,9 +69,8 @@ class Model {
     sessions_[index].last_used = index;
   }
 
-  Result Apply(std::uint64_t index, std::uint64_t session, std::uint64_t seq,
-               const Command& command) {
-    if (session == 0) return {index, EncodeReply(Decide(index, command))};
+  Result Apply(std::uint64_t index, std::uint64_t session, std::uint64_t seq, const Txn& txn) {
+    if (session == 0) return {index, Encoded(Decide(index, txn))};
     const auto at = sessions_.find(session);
     const KvReply unknown{S::kSessionUnknown, Revision(revision_), {}, {}};
     if (at == sessions_.end()) return {index, EncodeReply(unknown)};
@@ -78,9 +80,10 @@ class Model {
       return {s.window[seq].first, s.window[seq].second};
     }
     if (seq <= s.floor) return {index, EncodeReply(unknown)};
-    const std::string reply = EncodeReply(Decide(index, command));
+    const std::string reply = Encoded(Decide(index, txn));
     s.last_used = index;
-    s.window[seq] = {index, reply};
+    const bool fits = reply.size() <= limits_.max_range_bytes + limits_.session_window_bytes;
+    s.window[seq] = {index, fits ? reply : Bare(reply)};
     s.max_seq = std::max(s.max_seq, seq);
     if (s.max_seq > limits_.session_window) {
       s.floor = std::max(s.floor, s.max_seq - limits_.session_window);
@@ -93,32 +96,26 @@ class Model {
     return {index, reply};
   }
 
-  KvReply Answer(const Query& query) const {
-    return std::visit(Match{
-                          [&](const Get& q) {
-                            const ReplyRow row = RowAt(q.key);
-                            return Reply(row.value.has_value() ? S::kOk : S::kNotFound, {row});
-                          },
-                          [](const Transactions&) -> KvReply { UNREACHABLE("not generated here"); },
-                          [&](const Range& q) {
-                            KvReply reply = Reply(S::kOk, {});
-                            std::size_t limit = limits_.max_range_rows;
-                            if (q.limit != 0) limit = std::min<std::size_t>(limit, q.limit);
-                            std::size_t bytes = 0;
-                            for (const auto& [key, row] : rows_) {
-                              if (key < q.from || (!q.to.empty() && key >= q.to)) continue;
-                              if (reply.rows.size() == limit ||
-                                  (!reply.rows.empty() && bytes >= limits_.max_range_bytes)) {
-                                reply.continuation = key;
-                                break;
-                              }
-                              bytes += key.size() + row.value.size();
-                              reply.rows.push_back({key, row.version, row.value, row.expiry_ms});
-                            }
-                            return reply;
-                          },
-                      },
-                      query);
+  OpResult Read(std::string_view key, const ModelRows& written = {}) const {
+    const std::optional<ModelRow> row = RowAt(key, written);
+    if (!row) return Absent();
+    return {OpStatus::kOk, std::ssize(row->value), row->version, row->expiry_ms, row->value};
+  }
+
+  OpResult Scan(const std::string& from, const std::string& to, std::size_t limit) const {
+    OpResult page;
+    limit = limit == 0 ? limits_.max_range_rows : std::min(limit, limits_.max_range_rows);
+    std::size_t bytes = 0;
+    for (const auto& [key, row] : rows_) {
+      if (key < from || (!to.empty() && key >= to)) continue;
+      if (page.rows.size() == limit || (!page.rows.empty() && bytes >= limits_.max_range_bytes)) {
+        page.value = key;
+        break;
+      }
+      bytes += key.size() + row.value.size();
+      page.rows.push_back({key, row.version, row.value, row.expiry_ms});
+    }
+    return page;
   }
 
   // It is that late, or later already.
@@ -141,133 +138,97 @@ class Model {
   // How it went, without what was found or written.
   static std::string Bare(const std::string& reply) {
     KvReply decoded = *DecodeReply(reply);
-    decoded.rows.clear();
+    decoded.results.clear();
     return EncodeReply(decoded);
   }
-  KvReply Reply(S status, std::vector<ReplyRow> rows) const {
-    return {status, Revision(revision_), std::move(rows), std::nullopt};
+  static std::string Encoded(const TxnResult& result) {
+    KvReply reply{result.status == S::kOk ? S::kOk : S::kConditionFailed, result.revision, {}, {}};
+    AppendResult(result, reply.results);
+    return EncodeReply(reply);
   }
-  ReplyRow RowAt(const std::string& key) const {
-    const auto at = rows_.find(key);
-    if (at == rows_.end()) return Absent(key);
-    return {key, at->second.version, at->second.value, at->second.expiry_ms};
+  std::optional<ModelRow> RowAt(std::string_view key, const ModelRows& written = {}) const {
+    if (const auto own = written.find(key); own != written.end()) return own->second;
+    const auto at = rows_.find(std::string(key));
+    return at == rows_.end() ? std::nullopt : std::optional(at->second);
   }
   bool IsOver(std::uint64_t expiry) const { return expiry != 0 && expiry <= date_; }
-  void Store(std::uint64_t index, const std::string& key, const std::string& value,
-             std::uint64_t expiry) {
-    rows_[key] = {At(index), value, expiry};
-    if (IsOver(expiry)) rows_.erase(key);
-  }
-  KvReply Write(std::uint64_t index, const std::string& key, const std::string& value,
-                std::uint64_t expiry) {
-    Store(index, key, value, expiry);
-    ++revision_;
-    return Reply(S::kOk, {Written(key, index)});
-  }
-  bool Fits(const std::string& key, const std::string& value) const {
-    return key.size() <= limits_.max_key_bytes && value.size() <= limits_.max_value_bytes;
-  }
-  template <class Write>
-  KvReply WriteIf(std::uint64_t index, const Write& c, bool holds) {
-    if (!Fits(c.key, c.value)) return Reply(S::kTooBig, {});
-    return holds ? this->Write(index, c.key, c.value, c.expiry_ms)
-                 : Reply(S::kConditionFailed, {RowAt(c.key)});
+
+  bool Fits(const Txn& txn) const {
+    bool fits = true;
+    std::size_t bytes = 0;
+    const auto add = [&](std::string_view key, std::string_view value = {}) {
+      fits &= key.size() <= limits_.max_key_bytes && value.size() <= limits_.max_value_bytes;
+      bytes += key.size() + value.size();
+    };
+    const auto add_op = Match{[&](const PutOp& op) { add(op.key, op.value); },
+                              [&](const auto& op) {
+                                if constexpr (requires { op.key; }) add(op.key);
+                              }};
+    for (const TxnCompare& compare : txn.compares) {
+      add(compare.key);
+      bytes += compare.value.size();
+    }
+    for (const TxnOp& op : txn.then) std::visit(add_op, op);
+    for (const TxnOp& op : txn.otherwise) std::visit(add_op, op);
+    return fits && bytes <= limits_.max_batch_bytes &&
+           txn.compares.size() + txn.then.size() + txn.otherwise.size() <=
+               limits_.max_batch_operations;
   }
 
-  KvReply Decide(std::uint64_t index, const Command& command) {
+  bool Holds(const TxnCompare& compare) const {
+    const OpResult row = Read(compare.key);
+    if (compare.test == TxnCompare::Test::kAbsent) return !row.value;
+    if (compare.test == TxnCompare::Test::kVersion) return row.version == compare.version;
+    return row.value == compare.value;
+  }
+
+  OpResult Run(const TxnOp& any, ModelRows& written) const {
+    const auto put = [&](std::string_view key, std::string_view value, auto expiry) {
+      written[std::string(key)] =
+          ModelRow{{}, std::string(value), static_cast<std::uint64_t>(expiry)};
+      return OpResult();
+    };
     return std::visit(
-        Match{
-            [&](const Put& c) { return WriteIf(index, c, true); },
-            [&](const PutIfAbsent& c) { return WriteIf(index, c, !rows_.contains(c.key)); },
-            [&](const Delete& c) {
-              if (!Fits(c.key, "")) return Reply(S::kTooBig, {});
-              const bool there = rows_.erase(c.key) > 0;
-              if (there) ++revision_;
-              return Reply(there ? S::kOk : S::kNotFound, {Absent(c.key)});
-            },
-            [&](const CasValue& c) { return WriteIf(index, c, RowAt(c.key).value == c.expected); },
-            [&](const CasVersion& c) {
-              return WriteIf(index, c, RowAt(c.key).version == c.expected);
-            },
-            [&](const Increment& c) { return Add(index, c); },
-            [&](const Batch& c) { return All(index, c); },
-            [](const Transactions&) -> KvReply { UNREACHABLE("not generated here"); },
-            [&](const SetExpiry& c) {
-              if (!Fits(c.key, "")) return Reply(S::kTooBig, {});
-              const ReplyRow row = RowAt(c.key);
-              if (!row.value) return Reply(S::kNotFound, {row});
-              return Write(index, c.key, *row.value, c.expiry_ms);
-            },
-        },
-        command);
+        Match{[&](const GetOp& op) { return Read(op.key, written); },
+              [&](const PutOp& op) { return put(op.key, op.value, op.ttl.ms); },
+              [&](const DeleteOp& op) {
+                const bool there = RowAt(op.key, written).has_value();
+                written[std::string(op.key)] = std::nullopt;
+                return there ? OpResult() : Absent();
+              },
+              [&](const ExpireOp& op) {
+                const std::optional<ModelRow> row = RowAt(op.key, written);
+                return row ? put(op.key, row->value, op.ttl.ms) : Absent();
+              },
+              [&](const IncrementOp& op) {
+                const OpResult row = Read(op.key, written);
+                const std::string text = row.value.value_or("0");
+                std::int64_t number = 0;
+                const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+                if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size())
+                  return OpResult{OpStatus::kNotANumber};
+                put(op.key, std::to_string(number + op.by), row.expiry_ms);
+                return OpResult{.number = number + op.by};
+              },
+              [](const auto&) -> OpResult { UNREACHABLE("not generated here"); }},
+        any);
   }
 
-  KvReply Add(std::uint64_t index, const Increment& c) {
-    if (!Fits(c.key, "")) return Reply(S::kTooBig, {});
-    const std::string text = RowAt(c.key).value.value_or("0");
-    std::int64_t number = 0;
-    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
-    const bool whole = parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
-    const bool above = c.by > 0 && number > INT64_MAX - c.by;
-    const bool below = c.by < 0 && number < INT64_MIN - c.by;
-    if (!whole || above || below) return Reply(S::kNotANumber, {RowAt(c.key)});
-    const std::string value = std::to_string(number + c.by);
-    if (!Fits(c.key, value)) return Reply(S::kTooBig, {});
-    const std::uint64_t expiry = RowAt(c.key).expiry_ms;
-    KvReply reply = Write(index, c.key, value, expiry);
-    reply.rows[0].value = value;
-    reply.rows[0].expiry_ms = expiry;
-    return reply;
-  }
-
-  bool BatchFits(const Batch& c) const {
-    std::size_t bytes = 0;
-    for (const Condition& condition : c.conditions) {
-      const auto* value = std::get_if<std::string>(&condition.must_be);
-      if (!Fits(condition.key, "")) return false;
-      bytes += condition.key.size() + (value != nullptr ? value->size() : 0);
-    }
-    for (const BatchWrite& write : c.writes) {
-      if (!Fits(write.key, write.value.value_or(""))) return false;
-      bytes += write.key.size() + write.value.value_or("").size();
-    }
-    return bytes <= limits_.max_batch_bytes &&
-           c.conditions.size() <= limits_.max_batch_operations &&
-           c.writes.size() <= limits_.max_batch_operations;
-  }
-
-  KvReply All(std::uint64_t index, const Batch& c) {
-    if (!BatchFits(c)) return Reply(S::kTooBig, {});
-    KvReply failed = Reply(S::kConditionFailed, {});
-    std::size_t bytes = 0;
-    for (const Condition& condition : c.conditions) {
-      ReplyRow row = RowAt(condition.key);
-      const bool holds = std::visit(Match{
-                                        [&](std::monostate) { return !row.value.has_value(); },
-                                        [&](const Version& v) { return row.version == v; },
-                                        [&](const std::string& v) { return row.value == v; },
-                                    },
-                                    condition.must_be);
-      if (holds) continue;
-      bytes += row.value.value_or("").size();
-      if (bytes > limits_.max_range_bytes) row.value.reset();
-      failed.rows.push_back(std::move(row));
-    }
-    if (!failed.rows.empty()) return failed;
+  TxnResult Decide(std::uint64_t index, const Txn& txn) {
+    if (!Fits(txn)) return ReplyOf(S::kTooBig, revision_);
+    const bool holds = std::ranges::all_of(txn.compares, [&](const auto& c) { return Holds(c); });
+    TxnResult result{holds ? S::kOk : S::kConditionFailed};
+    ModelRows written;
+    for (const TxnOp& op : holds ? std::span(txn.then) : std::span(txn.otherwise))
+      result.results.push_back(Run(op, written));
     bool changed = false;
-    std::vector<ReplyRow> rows;
-    for (const BatchWrite& write : c.writes) {
-      if (write.value.has_value()) {
-        Store(index, write.key, *write.value, write.expiry_ms);
-        changed = true;
-        rows.push_back(Written(write.key, index));
-      } else {
-        changed |= rows_.erase(write.key) > 0;
-        rows.push_back(Absent(write.key));
-      }
+    for (const auto& [key, row] : written) {
+      changed |= rows_.erase(key) > 0 || row.has_value();
+      if (row && !IsOver(row->expiry_ms)) rows_[key] = {At(index), row->value, row->expiry_ms};
     }
     if (changed) ++revision_;
-    return Reply(S::kOk, rows);
+    result.revision = Revision(revision_);
+    return result;
   }
 
   KvLimits limits_;
@@ -334,43 +295,32 @@ class History {
     return std::max<std::uint64_t>(date_ + dice_.Roll(12), 3) - 2;
   }
 
-  Command SomeCommand() {
-    switch (dice_.Roll(8)) {
+  void AddSomeCompare(OwnedTxn& txn) {
+    const std::string key = Key();
+    if (dice_.OneIn(3)) return txn.AddCompare(IfAbsent(key));
+    if (dice_.OneIn(2)) return txn.AddCompare(IfValue(key, Value()));
+    txn.AddCompare(IfVersion(key, dice_.OneIn(2) ? model_.Read(key).version : SomeVersion()));
+  }
+  void AddSomeOp(OwnedTxn& txn) {
+    switch (dice_.Roll(7)) {
       case 0:
-        return Put{Key(), Value(), Expiry()};
+        return txn.Add(GetOp{Key()});
       case 1:
-        return PutIfAbsent{Key(), Value(), Expiry()};
+        return txn.Add(DeleteOp{Key()});
       case 2:
-        return Delete{Key()};
+        return txn.Add(IncrementOp{Key(), static_cast<std::int64_t>(dice_.Roll(5)) - 2});
       case 3:
-        return CasValue{Key(), dice_.OneIn(3) ? std::nullopt : std::optional(Value()), Value(),
-                        Expiry()};
-      case 4:
-        return CasVersion{Key(), CurrentVersion(Key()), Value(), Expiry()};
-      case 5:
-        return Increment{Key(), static_cast<std::int64_t>(dice_.Roll(5)) - 2};
-      case 6:
-        return SetExpiry{Key(), Expiry()};
+        return txn.Add(ExpireOp{Key(), TtlUntil(Expiry())});
       default:
-        return SomeBatch();
+        return txn.Add(PutOp{Key(), Value(), TtlUntil(Expiry())});
     }
   }
-  Version CurrentVersion(const std::string& key) {
-    return dice_.OneIn(2) ? model_.Answer(Get{key}).rows[0].version : SomeVersion();
-  }
-  Batch SomeBatch() {
-    Batch batch;
-    for (std::uint64_t n = dice_.Roll(3); n > 0; --n) {
-      Condition condition{Key(), std::monostate{}};
-      if (dice_.OneIn(2)) condition.must_be = CurrentVersion(condition.key);
-      if (dice_.OneIn(3)) condition.must_be = Value();
-      batch.conditions.push_back(std::move(condition));
-    }
-    for (std::uint64_t n = dice_.Roll(4); n > 0; --n) {
-      batch.writes.push_back({Key(), dice_.OneIn(3) ? std::nullopt : std::optional(Value())});
-      if (batch.writes.back().value) batch.writes.back().expiry_ms = Expiry();
-    }
-    return batch;
+  OwnedTxn SomeTxn() {
+    OwnedTxn txn;
+    for (std::uint64_t n = dice_.OneIn(2) ? 0 : dice_.Roll(3); n > 0; --n) AddSomeCompare(txn);
+    for (std::uint64_t n = dice_.OneIn(2) ? 1 : dice_.Roll(4); n > 0; --n) AddSomeOp(txn);
+    if (!txn->compares.empty()) txn.AddOtherwise(GetOp{txn->compares.front().key});
+    return txn;
   }
 
   void AppendOpening(std::uint64_t index) {
@@ -421,7 +371,7 @@ class History {
       Append(commands_[commands_.size() - 1 - dice_.Roll(back)]);
       return;
     }
-    Sent sent{0, 0, SomeCommand()};
+    Sent sent{0, 0, SomeTxn()};
     if (!sessions_seen_.empty() && !dice_.OneIn(5)) {
       const std::size_t back = std::min<std::size_t>(sessions_seen_.size(), 3);
       sent.session = sessions_seen_[sessions_seen_.size() - 1 - dice_.Roll(back)];
@@ -436,12 +386,12 @@ class History {
   struct Sent {
     std::uint64_t session;
     std::uint64_t seq;
-    Command command;
+    OwnedTxn txn;
   };
   void Append(const Sent& sent) {
     const std::uint64_t index = log_.size() + 1;
-    log_.push_back(CommandEntry(sent.command, sent.session, sent.seq));
-    const Model::Result result = model_.Apply(index, sent.session, sent.seq, sent.command);
+    log_.push_back(CommandEntry(EncodeTxns({*sent.txn}), sent.session, sent.seq));
+    const Model::Result result = model_.Apply(index, sent.session, sent.seq, *sent.txn);
     if (result.took_effect != index) ++retries_;
     if (DecodeReply(result.reply)->status == S::kSessionUnknown) ++refused_;
     expected_.push_back(result);
@@ -477,12 +427,15 @@ class History {
     ASSERT_EQ(bed_.machine.revision(), Revision(model_.revision()));
     ASSERT_EQ(bed_.machine.session_count(), model_.sessions());
     for (int i = 0; i < 2; ++i) {
-      const Query get = Get{Key()};
-      const Query range = Range{Key(), dice_.OneIn(2) ? "" : Key(), dice_.Roll(6)};
-      if (std::get<Get>(get).key.size() <= 2) {
-        ASSERT_EQ(bed_.Ask(get), model_.Answer(get));
+      const std::string key = Key();
+      if (key.size() <= 2) {
+        ASSERT_EQ(bed_.Ask(GetTxn(key)), ReplyOf(S::kOk, model_.revision(), model_.Read(key)));
       }
-      ASSERT_EQ(bed_.Ask(range), model_.Answer(range)) << Render(range);
+      const std::string from = Key();
+      const std::string to = dice_.OneIn(2) ? "" : Key();
+      const std::size_t limit = dice_.Roll(6);
+      ASSERT_EQ(bed_.Ask(RangeTxn(from, to, limit)),
+                ReplyOf(S::kOk, model_.revision(), model_.Scan(from, to, limit)));
     }
   }
 

@@ -34,8 +34,8 @@ struct Member {
   void Open(const MapSpace& space) {
     machine = StateMachine::Open(map, space, limits, {.mode = Mode::kEventual}).value();
   }
-  Written Write(const Version& version, const Command& command) {
-    Written written{version, machine.Prepare(version, EncodeCommand(command)).value().writes};
+  Written Write(const Version& version, const std::string& command) {
+    Written written{version, machine.Prepare(version, command).value().writes};
     Merge(written);
     return written;
   }
@@ -56,9 +56,7 @@ struct Member {
     Apply(EntryKind::kCollect,
           Encode(Collect{0, Stamp(ms << kCounterBits), machine.merged(), {}, true}));
   }
-  std::optional<std::string> Value() const {
-    return Decoded(machine.Answer(EncodeQuery(Get{"k"})).value()).rows.at(0).value;
-  }
+  std::optional<std::string> Value() const { return ValueIn(machine.Answer(GetTxn("k")).value()); }
   ConflictReport Conflicts(const ConflictQuery& query = {}) const {
     return machine.Conflicts(query).value();
   }
@@ -69,7 +67,7 @@ struct Member {
 };
 
 // By a member that has seen nothing.
-Written Blind(const Version& version, const Command& command) {
+Written Blind(const Version& version, const std::string& command) {
   return Member().Write(version, command);
 }
 
@@ -83,8 +81,8 @@ Written Refresh(const Version& version, const Written& value, std::uint64_t expi
 }
 
 TEST(Stubs, KeepTheirRankInEveryOrderOfArrival) {
-  const Written value = Blind(VersionAt(2, 20), Put{"k", "v", 90});
-  const std::array writes = {Blind(VersionAt(1, 10), Put{"k", "older"}), value,
+  const Written value = Blind(VersionAt(2, 20), PutTxn("k", "v", 90));
+  const std::array writes = {Blind(VersionAt(1, 10), PutTxn("k", "older")), value,
                              Refresh(VersionAt(3, 30), value, 0),
                              Refresh(VersionAt(4, 40), value, 100)};
   std::array<std::size_t, 5> order = {0, 1, 2, 3, 4};
@@ -109,7 +107,7 @@ TEST(Stubs, KeepTheirRankInEveryOrderOfArrival) {
 
 TEST(Stubs, ALaterRefreshRevivesTheKey) {
   Member member;
-  const Written value = member.Write(VersionAt(1, 10), Put{"k", "v", 100});
+  const Written value = member.Write(VersionAt(1, 10), PutTxn("k", "v", 100));
   member.StripUpTo(100);
   member.Merge(Refresh(VersionAt(2, 50), value, 101));
   EXPECT_EQ(member.Value(), "v");
@@ -119,7 +117,7 @@ TEST(Stubs, ALaterRefreshRevivesTheKey) {
 TEST(Stubs, AreMadeInPagesAndOnlyBeyondTheHorizon) {
   Member member;
   for (std::uint64_t ms = 1; ms <= 5; ++ms)
-    member.Write(VersionAt(1, ms), Put{absl::StrCat(ms), "v", 100});
+    member.Write(VersionAt(1, ms), PutTxn(absl::StrCat(ms), "v", 100));
   member.CollectUpTo(2);
   for (const std::uint64_t left : {3U, 1U, 0U}) {
     member.StripUpTo(100, 2);
@@ -130,8 +128,8 @@ TEST(Stubs, AreMadeInPagesAndOnlyBeyondTheHorizon) {
 
 TEST(Stubs, AreNotMadeBehindAFenceAndEndWithTheEra) {
   Member member;
-  member.Write(VersionAt(1, 10), Put{"stub", "v", 50});
-  member.Write(VersionAt(1, 20), Put{"k", "v", 100});
+  member.Write(VersionAt(1, 10), PutTxn("stub", "v", 50));
+  member.Write(VersionAt(1, 20), PutTxn("k", "v", 100));
   member.StripUpTo(50);
   member.Apply(EntryKind::kStrip, Encode(Strip{2, ExpiryKey(200, {})}));
   member.Apply(EntryKind::kSwitchMode, Encode(SwitchMode{Mode::kStrong, 0}));
@@ -160,7 +158,7 @@ TEST(Conflicts, NoChainOfOverwritesHasOneInAnyOrder) {
     Member writer;
     std::vector<Written> chain;
     for (std::size_t ms = 1, rest = origins; ms <= 4; ++ms, rest /= 3)
-      chain.push_back(writer.Write(VersionAt(1 + rest % 3, ms), Put{"k", "v"}));
+      chain.push_back(writer.Write(VersionAt(1 + rest % 3, ms), PutTxn("k", "v")));
     std::array<std::size_t, 4> order = {0, 1, 2, 3};
     while (std::next_permutation(order.begin(), order.end())) {
       Member reader;
@@ -171,7 +169,7 @@ TEST(Conflicts, NoChainOfOverwritesHasOneInAnyOrder) {
 }
 
 TEST(Conflicts, AWinnerThatWroteTwiceHidesNone) {
-  const std::array<Command, 2> commands = {Put{"k", "v"}, Delete{"k"}};
+  const std::array commands = {PutTxn("k", "v"), DeleteTxn("k")};
   for (const std::size_t lost : {0U, 1U}) {
     for (const std::size_t won : {0U, 1U}) {
       Member member;
@@ -189,18 +187,18 @@ TEST(Conflicts, AWinnerThatWroteTwiceHidesNone) {
 TEST(Conflicts, AWriteHasSeenWhatItsReplicaHasCollected) {
   Member lagging;
   Member writer;
-  writer.Merge(lagging.Write(VersionAt(1, 10), Delete{"k"}));
+  writer.Merge(lagging.Write(VersionAt(1, 10), DeleteTxn("k")));
   writer.CollectUpTo(10);
   writer.Open(kTestSpace);
-  lagging.Merge(writer.Write(VersionAt(2, 20), Put{"k", "v"}));
+  lagging.Merge(writer.Write(VersionAt(2, 20), PutTxn("k", "v")));
   EXPECT_TRUE(lagging.Conflicts().records.empty());
 }
 
 TEST(Conflicts, ARefreshedLoserCountsOnce) {
   Member member;
-  const Written value = Blind(VersionAt(1, 10), Put{"k", "v"});
+  const Written value = Blind(VersionAt(1, 10), PutTxn("k", "v"));
   member.Merge(Refresh(VersionAt(2, 15), value, 100));
-  member.Merge(Blind(VersionAt(3, 20), Put{"k", "w"}));
+  member.Merge(Blind(VersionAt(3, 20), PutTxn("k", "w")));
   member.Merge(value);
   EXPECT_EQ(member.Conflicts().members.at(0).kept, 1U);
   EXPECT_EQ(member.Conflicts().members.at(0).counted, 1U);
@@ -209,8 +207,8 @@ TEST(Conflicts, ARefreshedLoserCountsOnce) {
 // Writes of origin 1 at these times lose to one of origin 2.
 void Lose(Member& member, std::uint64_t first_ms, std::uint64_t last_ms,
           const std::string& value = "v") {
-  member.Write(VersionAt(2, 1'000'000 + first_ms), Put{"k", "winner"});
-  const Payload writes = Blind(VersionAt(1, 1), Put{"k", value}).writes;
+  member.Write(VersionAt(2, 1'000'000 + first_ms), PutTxn("k", "winner"));
+  const Payload writes = Blind(VersionAt(1, 1), PutTxn("k", value)).writes;
   for (std::uint64_t ms = first_ms; ms <= last_ms; ++ms) member.Merge({VersionAt(1, ms), writes});
 }
 
@@ -237,8 +235,8 @@ TEST(Conflicts, RecordsWithLongKeysAreKeptInANewState) {
   member.Open(kTestSpace);
   std::uint64_t ms = 0;
   for (const std::string& key : {std::string("c"), std::string(300, 'a')}) {
-    member.Write(VersionAt(2, 100 + ++ms), Put{key, "winner"});
-    member.Merge(Blind(VersionAt(1, 10 - ms), Put{key, "v"}));
+    member.Write(VersionAt(2, 100 + ++ms), PutTxn(key, "winner"));
+    member.Merge(Blind(VersionAt(1, 10 - ms), PutTxn(key, "v")));
   }
   const ConflictReport before = member.Conflicts();
   ASSERT_EQ(before.members.at(0).kept, 2U);
@@ -251,10 +249,10 @@ TEST(Conflicts, RecordsWithLongKeysAreKeptInANewState) {
 // Only a restored node has such a write. The collection has not removed it, so the winner has not seen it.
 TEST(Conflicts, AWriteFromBeforeTheLastCollectionIsListed) {
   Member member;
-  member.Write(VersionAt(1, 10), Put{"other", "v"});
+  member.Write(VersionAt(1, 10), PutTxn("other", "v"));
   member.CollectUpTo(50);
-  member.Write(VersionAt(1, 60), Put{"k", "winner"});
-  member.Merge(Blind(VersionAt(3, 40), Put{"k", "restored"}));
+  member.Write(VersionAt(1, 60), PutTxn("k", "winner"));
+  member.Merge(Blind(VersionAt(3, 40), PutTxn("k", "restored")));
   EXPECT_EQ(member.Value(), "winner");
   ASSERT_EQ(member.Conflicts().records.size(), 1U);
   EXPECT_EQ(member.Conflicts().records.front().loser.version, VersionAt(3, 40));
@@ -315,7 +313,7 @@ TEST(Version6, LayoutsAreFixed) {
   EXPECT_EQ(stored(Table::kRow, "k"), "000801003300070203050306");
   EXPECT_TRUE(stored(Table::kMeta, "state").starts_with("15"));
   EXPECT_TRUE(stored(Table::kMeta, "state").ends_with("000000000000000008000000000000000a"));
-  member.Merge(Blind({0, 7, 3}, Delete{"k"}));
+  member.Merge(Blind({0, 7, 3}, DeleteTxn("k")));
   EXPECT_EQ(stored(Table::kLost, TombstoneKey({0, 7, 3}, "k")), "0008010100");
   EXPECT_EQ(stored(Table::kLost, ""), "011600000703010000");
 

@@ -27,7 +27,7 @@ struct QuotaBed : Bed {
     return reply.value_or(QuotaReply{});
   }
   void Limit(const Quota& quota) { EXPECT_TRUE(Set(quota, machine.quota().change).set); }
-  S StatusOf(const Command& command) { return Do(command).status; }
+  S StatusOf(const std::string& command) { return Do(command).status; }
   Size Counted() {
     Size size;
     for (const auto& [key, stored] : map.Raw(kTestSpace, Table::kRow)) {
@@ -42,44 +42,43 @@ struct QuotaBed : Bed {
 TEST(KvQuota, AWriteThatWouldTakeTheNamespaceBeyondItIsRefusedAndChangesNothing) {
   QuotaBed bed;
   bed.Limit({.rows = 2});
-  EXPECT_EQ(bed.StatusOf(Put{"a", "1"}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(PutIfAbsent{"b", "1"}), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "1")), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutIfTxn(IfAbsent("b"), "1")), S::kOk);
   const Digest before = bed.machine.digest();
-  EXPECT_EQ(bed.Do(Put{"c", "1"}), ReplyOf(S::kOverQuota, 2, {}));
-  EXPECT_EQ(bed.StatusOf(PutIfAbsent{"c", "1"}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(CasValue{"c", std::nullopt, "1"}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(CasVersion{"c", {}, "1"}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(Increment{"c", 1}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(Batch{{}, {{"a", "2"}, {"c", "1"}}}), S::kOverQuota);
+  EXPECT_EQ(bed.Do(PutTxn("c", "1")), ReplyOf(S::kOverQuota, 2));
+  EXPECT_EQ(bed.StatusOf(PutIfTxn(IfAbsent("c"), "1")), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(PutIfTxn(IfVersion("c", {}), "1")), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(IncrementTxn("c", 1)), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(OpsTxn({PutOp{"a", "2"}, PutOp{"c", "1"}})), S::kOverQuota);
   EXPECT_EQ(bed.machine.digest(), before);
-  EXPECT_EQ(bed.Ask(Get{"a"}), ReplyOf(S::kOk, 2, {Found("a", 2, "1")}));
+  EXPECT_EQ(bed.Ask(GetTxn("a")), ReplyOf(S::kOk, 2, Found(2, "1")));
   EXPECT_EQ(bed.machine.size(), (Size{2, 4}));
 }
 
 TEST(KvQuota, WhatNeedsNoMoreRoomGoesOn) {
   QuotaBed bed;
-  bed.Do(Put{"a", "12345"});
-  bed.Do(Put{"b", "12345"});
+  bed.Do(PutTxn("a", "12345"));
+  bed.Do(PutTxn("b", "12345"));
   bed.Limit({.rows = 1, .bytes = 8});  // less than there is
-  EXPECT_EQ(bed.StatusOf(Put{"a", "54321"}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Put{"a", "543210"}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(Put{"a", "5"}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(SetExpiry{"a", 1000}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Batch{{}, {{"b", std::nullopt}, {"c", "1"}}}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Delete{"c"}), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "54321")), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "543210")), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "5")), S::kOk);
+  EXPECT_EQ(bed.StatusOf(ExpireTxn("a", 1000)), S::kOk);
+  EXPECT_EQ(bed.StatusOf(OpsTxn({DeleteOp{"b"}, PutOp{"c", "1"}})), S::kOk);
+  EXPECT_EQ(bed.StatusOf(DeleteTxn("c")), S::kOk);
   EXPECT_EQ(bed.machine.size(), (Size{1, 2}));
-  EXPECT_EQ(bed.StatusOf(Put{"a", "1234567"}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Put{"a", "12345678"}), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "1234567")), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutTxn("a", "12345678")), S::kOverQuota);
 }
 
-TEST(KvQuota, ABatchIsJudgedByWhatItLeavesBehind) {
+TEST(KvQuota, ATransactionIsJudgedByWhatItLeavesBehind) {
   QuotaBed bed;
   bed.Limit({.rows = 1, .bytes = 4});
-  EXPECT_EQ(bed.StatusOf(Batch{{}, {{"a", "1234"}, {"a", std::nullopt}, {"a", "123"}}}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Batch{{}, {{"b", "1"}, {"a", std::nullopt}}}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Batch{{}, {{"b", "1"}, {"b", "1234"}}}), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(OpsTxn({PutOp{"a", "1234"}, DeleteOp{"a"}, PutOp{"a", "123"}})), S::kOk);
+  EXPECT_EQ(bed.StatusOf(OpsTxn({PutOp{"b", "1"}, DeleteOp{"a"}})), S::kOk);
+  EXPECT_EQ(bed.StatusOf(OpsTxn({PutOp{"b", "1"}, PutOp{"b", "1234"}})), S::kOverQuota);
   // Conditions come first.
-  EXPECT_EQ(bed.StatusOf(Batch{{{"b", std::monostate{}}}, {{"b", "1234"}}}), S::kConditionFailed);
+  EXPECT_EQ(bed.StatusOf(PutIfTxn(IfAbsent("b"), "1234")), S::kConditionFailed);
   EXPECT_EQ(bed.machine.size(), (Size{1, 2}));
 }
 
@@ -87,11 +86,11 @@ TEST(KvQuota, ARetryIsToldWhatTheFirstOneWas) {
   QuotaBed bed;
   bed.Limit({.rows = 1});
   const std::uint64_t session = bed.OpenSession();
-  bed.Do(Put{"a", "1"});
-  EXPECT_EQ(bed.Do(Put{"b", "1"}, session, 1).status, S::kOverQuota);
+  bed.Do(PutTxn("a", "1"));
+  EXPECT_EQ(bed.Do(PutTxn("b", "1"), session, 1).status, S::kOverQuota);
   bed.Limit({});
-  EXPECT_EQ(bed.Do(Put{"b", "1"}, session, 1).status, S::kOverQuota);
-  EXPECT_EQ(bed.Do(Put{"b", "1"}, session, 2).status, S::kOk);
+  EXPECT_EQ(bed.Do(PutTxn("b", "1"), session, 1).status, S::kOverQuota);
+  EXPECT_EQ(bed.Do(PutTxn("b", "1"), session, 2).status, S::kOk);
 }
 
 TEST(KvQuota, ItIsSetAfterTheChangeThatItNamesAndNoOther) {
@@ -106,7 +105,7 @@ TEST(KvQuota, ItIsSetAfterTheChangeThatItNamesAndNoOther) {
   EXPECT_EQ(bed.Set(small, 0), (QuotaReply{false, {large, 2}}));  // and a copy that comes late
   bed.Reopen();
   EXPECT_EQ(bed.machine.quota(), (QuotaState{large, 2}));
-  EXPECT_EQ(Decoded(bed.ApplyOne({Term(1), EntryKind::kSetQuota, Payload("?")}).reply).status,
+  EXPECT_EQ(TxnResultOf(bed.ApplyOne({Term(1), EntryKind::kSetQuota, Payload("?")}).reply).status,
             S::kMalformed);
 }
 
@@ -115,13 +114,13 @@ TEST(KvQuota, WhatIsOverCountsUntilItIsRemoved) {
   limits.max_expired_rows = 1;
   QuotaBed bed(limits);
   bed.Limit({.rows = 2});
-  bed.Do(Put{"a", "1", 100});
-  bed.Do(Put{"b", "1", 100});
+  bed.Do(PutTxn("a", "1", 100));
+  bed.Do(PutTxn("b", "1", 100));
   bed.ApplyAll({{Term(1), EntryKind::kExpire, Payload(Encode(Expire{100}))}});  // takes one
   EXPECT_EQ(bed.machine.size().rows, 1u);
-  EXPECT_EQ(bed.StatusOf(Put{"c", "1"}), S::kOk);
-  EXPECT_EQ(bed.StatusOf(Put{"d", "1"}), S::kOverQuota);
-  EXPECT_EQ(bed.StatusOf(Put{"b", "1"}), S::kOk);  // in the place of the row that is over
+  EXPECT_EQ(bed.StatusOf(PutTxn("c", "1")), S::kOk);
+  EXPECT_EQ(bed.StatusOf(PutTxn("d", "1")), S::kOverQuota);
+  EXPECT_EQ(bed.StatusOf(PutTxn("b", "1")), S::kOk);  // in the place of the row that is over
 }
 
 // ---- eventual eras -----------------------------------------------------------------------------------------------
@@ -136,12 +135,12 @@ struct EraQuotaBed : QuotaBed {
     ApplyAll({{Term(1), EntryKind::kSwitchMode, Payload(Encode(SwitchMode{Mode::kEventual, 0}))}});
     era = machine.mode().era;
   }
-  StateMachine::PreparedWrites Prepare(std::uint64_t ms, const Command& command) {
-    auto prepared = machine.Prepare(VersionOf(era, kA, StampAt(ms)), EncodeCommand(command));
+  StateMachine::PreparedWrites Prepare(std::uint64_t ms, const std::string& command) {
+    auto prepared = machine.Prepare(VersionOf(era, kA, StampAt(ms)), command);
     EXPECT_TRUE(prepared.ok()) << prepared.status();
     return *std::move(prepared);
   }
-  bool Takes(std::uint64_t ms, const Command& command) {
+  bool Takes(std::uint64_t ms, const std::string& command) {
     StateMachine::PreparedWrites prepared = Prepare(ms, command);
     if (!prepared.over_quota) made.push_back({StampAt(ms), std::move(prepared.writes)});
     return !prepared.over_quota;
@@ -167,24 +166,24 @@ struct EraQuotaBed : QuotaBed {
 TEST(EraQuota, CountsWhatIsBeingWritten) {
   EraQuotaBed bed;
   bed.Limit({.rows = 2, .bytes = 10});
-  EXPECT_TRUE(bed.Takes(1, Put{"a", "1"}));
-  EXPECT_TRUE(bed.Takes(2, Put{"a", "123"}));  // in the place of the first
-  EXPECT_TRUE(bed.Takes(3, Put{"b", "12345"}));
-  EXPECT_FALSE(bed.Takes(4, Put{"b", "123456"}));
-  EXPECT_FALSE(bed.Takes(5, Put{"c", ""}));
-  EXPECT_TRUE(bed.Takes(6, Delete{"a"}));
-  EXPECT_TRUE(bed.Takes(7, Put{"c", "123"}));
+  EXPECT_TRUE(bed.Takes(1, PutTxn("a", "1")));
+  EXPECT_TRUE(bed.Takes(2, PutTxn("a", "123")));  // in the place of the first
+  EXPECT_TRUE(bed.Takes(3, PutTxn("b", "12345")));
+  EXPECT_FALSE(bed.Takes(4, PutTxn("b", "123456")));
+  EXPECT_FALSE(bed.Takes(5, PutTxn("c", "")));
+  EXPECT_TRUE(bed.Takes(6, DeleteTxn("a")));
+  EXPECT_TRUE(bed.Takes(7, PutTxn("c", "123")));
   bed.MergeOwn();
   EXPECT_EQ(bed.machine.size(), (Size{2, 10}));
-  EXPECT_FALSE(bed.Takes(8, Put{"d", ""}));
+  EXPECT_FALSE(bed.Takes(8, PutTxn("d", "")));
 }
 
 TEST(EraQuota, WhatWasRefusedIsFoundByNobody) {
   EraQuotaBed bed;
   bed.Limit({.rows = 1});
-  EXPECT_TRUE(bed.Takes(1, Put{"a", "1"}));
-  EXPECT_FALSE(bed.Takes(2, Batch{{}, {{"a", "2"}, {"b", "2"}}}));
-  const StateMachine::PreparedWrites next = bed.Prepare(3, Put{"a", "3"});
+  EXPECT_TRUE(bed.Takes(1, PutTxn("a", "1")));
+  EXPECT_FALSE(bed.Takes(2, OpsTxn({PutOp{"a", "2"}, PutOp{"b", "2"}})));
+  const StateMachine::PreparedWrites next = bed.Prepare(3, PutTxn("a", "3"));
   EventualWrites writes;
   ASSERT_TRUE(DecodeWrites(next.writes.bytes(), writes));
   EXPECT_EQ(writes[0].replaced, VersionOf(bed.era, kA, StampAt(1)));
@@ -193,16 +192,16 @@ TEST(EraQuota, WhatWasRefusedIsFoundByNobody) {
 TEST(EraQuota, WritesThatDoNotKnowOfEachOtherMayExceedItTogether) {
   EraQuotaBed bed;
   bed.Limit({.rows = 1});
-  EXPECT_TRUE(bed.Takes(10, Put{"a", "1"}));
+  EXPECT_TRUE(bed.Takes(10, PutTxn("a", "1")));
   bed.MergeOther(5, "b", "1");
   bed.MergeOwn();
   EXPECT_EQ(bed.machine.size().rows, 2u);
-  EXPECT_TRUE(bed.Takes(11, Put{"a", "2"}));
-  EXPECT_FALSE(bed.Takes(12, Put{"c", "1"}));
-  EXPECT_TRUE(bed.Takes(13, Delete{"a"}));
-  EXPECT_FALSE(bed.Takes(14, Put{"c", "1"}));
-  EXPECT_TRUE(bed.Takes(15, Delete{"b"}));
-  EXPECT_TRUE(bed.Takes(16, Put{"c", "1"}));
+  EXPECT_TRUE(bed.Takes(11, PutTxn("a", "2")));
+  EXPECT_FALSE(bed.Takes(12, PutTxn("c", "1")));
+  EXPECT_TRUE(bed.Takes(13, DeleteTxn("a")));
+  EXPECT_FALSE(bed.Takes(14, PutTxn("c", "1")));
+  EXPECT_TRUE(bed.Takes(15, DeleteTxn("b")));
+  EXPECT_TRUE(bed.Takes(16, PutTxn("c", "1")));
 }
 
 void PlaySomething(std::uint64_t seed, EraQuotaBed& bed) {
@@ -215,13 +214,13 @@ void PlaySomething(std::uint64_t seed, EraQuotaBed& bed) {
         bed.MergeOther(2 * ms - dice.Roll(2), key, value);
         break;
       case 1:
-        bed.Takes(2 * ms, Delete{key});
+        bed.Takes(2 * ms, DeleteTxn(key));
         break;
       case 2:
         if (dice.OneIn(3)) bed.MergeOwn();
         break;
       default:
-        bed.Takes(2 * ms, Put{key, value});
+        bed.Takes(2 * ms, PutTxn(key, value));
         break;
     }
   }
@@ -236,9 +235,9 @@ TEST(EraQuota, WhatIsBeingWrittenCountsExactlyAsOnceItIsMergedWhoeverElseWrites)
     EraQuotaBed bed;
     PlaySomething(seed, bed);
     bed.Limit({.bytes = bytes + 1});
-    ASSERT_FALSE(bed.Takes(200, Put{"zz", ""})) << seed;
+    ASSERT_FALSE(bed.Takes(200, PutTxn("zz", ""))) << seed;
     bed.Limit({.bytes = bytes + 2});
-    ASSERT_TRUE(bed.Takes(201, Put{"zz", ""})) << seed;
+    ASSERT_TRUE(bed.Takes(201, PutTxn("zz", ""))) << seed;
   }
 }
 

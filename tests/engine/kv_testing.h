@@ -1,5 +1,6 @@
 // tests/engine/kv_testing.h — a state machine on a map of its own, fed entry by entry.
 #pragma once
+#include <ostream>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -10,21 +11,17 @@
 #include "engine/base/prf.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
-#include "engine/kv/v1/command.h"
 #include "tests/engine/fake_map.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate {
 
 inline constexpr MapSpace kTestSpace{GroupId(3), Generation(1)};
 
-inline Entry CommandEntry(const Command& command, std::uint64_t session = 0, std::uint64_t seq = 0,
-                          std::uint64_t term = 1) {
-  const std::string bytes = EncodeCommand(command);
+inline Entry CommandEntry(std::string_view command, std::uint64_t session = 0,
+                          std::uint64_t seq = 0, std::uint64_t term = 1) {
   return {Term(term), EntryKind::kCommand,
-          Payload(EncodeEnvelope(SessionId(session), SessionSeq(seq), bytes))};
-}
-inline Transactions CommandOf(TxnBatchWriter batch) {
-  return {std::move(batch).Finish().substr(1)};
+          Payload(EncodeEnvelope(SessionId(session), SessionSeq(seq), command))};
 }
 inline Entry OpenEntry() { return {Term(1), EntryKind::kOpenSession, Payload("nonce")}; }
 
@@ -34,22 +31,21 @@ inline Entry OpenEntry(std::uint32_t node, std::uint64_t boot, std::uint64_t seq
   return {Term(1), EntryKind::kOpenSession, Payload(EncodeNonce(nonce))};
 }
 
-inline KvReply Decoded(const Payload& payload) {
-  absl::StatusOr<KvReply> reply = DecodeReply(payload.bytes());
-  EXPECT_TRUE(reply.ok()) << reply.status();
-  return reply.ok() ? *reply : KvReply{};
-}
+inline void PrintTo(const TxnResult& result, std::ostream* out) { *out << Render(result); }
 
 inline Version At(std::uint64_t index) { return {.era = 0, .ord = index, .origin = 0}; }
-inline ReplyRow Absent(std::string key) { return {std::move(key), Version{}, std::nullopt}; }
-inline ReplyRow Written(std::string key, std::uint64_t index) {
-  return {std::move(key), At(index), std::nullopt};
+inline OpResult Absent() { return {.status = OpStatus::kNotFound}; }
+inline OpResult Found(std::uint64_t index, const std::string& value, std::uint64_t expiry_ms = 0) {
+  return {
+      .number = std::ssize(value), .version = At(index), .expiry_ms = expiry_ms, .value = value};
 }
-inline ReplyRow Found(std::string key, std::uint64_t index, std::string value) {
-  return {std::move(key), At(index), std::move(value)};
+inline TxnResult ReplyOf(ReplyStatus status, std::uint64_t revision, const auto&... results) {
+  return {status, Revision(revision), {results...}};
 }
-inline KvReply ReplyOf(ReplyStatus status, std::uint64_t revision, std::vector<ReplyRow> rows) {
-  return {status, Revision(revision), std::move(rows), std::nullopt};
+// Of a put or an increment that the entry at `index` has applied.
+inline TxnResult Written(std::uint64_t revision, std::uint64_t index, std::int64_t sum = 0) {
+  return ReplyOf(ReplyStatus::kOk, revision, OpResult{.number = sum},
+                 OpResult{.version = At(index)});
 }
 
 struct Bed {
@@ -72,14 +68,15 @@ struct Bed {
     EXPECT_EQ(results.size(), 1u);
     return results.empty() ? ApplyResult{} : results.front();
   }
-  KvReply Do(const Command& command, std::uint64_t session = 0, std::uint64_t seq = 0) {
-    return Decoded(ApplyOne(CommandEntry(command, session, seq)).reply);
+  TxnResult Do(std::string_view command, std::uint64_t session = 0, std::uint64_t seq = 0) {
+    return TxnResultOf(ApplyOne(CommandEntry(command, session, seq)).reply);
   }
   std::uint64_t OpenSession() { return ApplyOne(OpenEntry()).index.value(); }
-  KvReply Ask(const Query& query) const {
-    const absl::StatusOr<Payload> answer = machine.Answer(EncodeQuery(query));
-    EXPECT_TRUE(answer.ok()) << answer.status();
-    return answer.ok() ? Decoded(*answer) : KvReply{};
+  TxnResult Ask(std::string_view query) const { return TxnResultOf(machine.Answer(query).value()); }
+  OpResult Read(std::string_view key) const { return Ask(GetTxn(key)).results.at(0); }
+  OpResult Scan(std::string_view from = "", std::string_view to = "",
+                std::uint64_t limit = 0) const {
+    return Ask(RangeTxn(from, to, limit)).results.at(0);
   }
   void ExpectDigestFromScratch() const {
     const absl::StatusOr<Digest> scratch = machine.RecomputeDigest();

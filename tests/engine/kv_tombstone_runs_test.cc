@@ -28,11 +28,10 @@ struct Queue {
     map.remember = false;
     machine = StateMachine::Open(map, kTestSpace, limits, {.mode = Mode::kEventual}).value();
   }
-  void Write(const Command& command) {
+  void Write(const std::string& command) {
     const OriginSeq seq = Next(machine.merged().Of(OriginId(1)));
-    const OriginEntry entry{
-        Stamp(seq.value()),
-        machine.Prepare({0, seq.value(), 1}, EncodeCommand(command)).value().writes};
+    const OriginEntry entry{Stamp(seq.value()),
+                            machine.Prepare({0, seq.value(), 1}, command).value().writes};
     ASSERT_TRUE(machine.Merge(0, OriginId(1), seq, {&entry, 1}).ok());
   }
   OpResult Page(std::string_view from, std::string_view to = "", std::uint64_t date_ms = 0) const {
@@ -55,8 +54,8 @@ std::string Job(std::size_t number) { return absl::StrCat("q:", 100'000 + number
 
 TEST(TombstoneRunsTest, AConsumerPassesEachTombstoneOnce) {
   Queue queue(1000);
-  for (std::size_t i = 0; i < 5000; ++i) queue.Write(Delete{Job(i)});
-  for (std::size_t i = 5000; i < 5100; ++i) queue.Write(Put{Job(i), "v"});
+  for (std::size_t i = 0; i < 5000; ++i) queue.Write(DeleteTxn(Job(i)));
+  for (std::size_t i = 5000; i < 5100; ++i) queue.Write(PutTxn(Job(i), "v"));
   EXPECT_EQ(queue.Page("q:").value, Job(1000));
   queue.map.scanned_rows = 0;
   EXPECT_GT(queue.Page("q:").value, Job(1000));
@@ -66,16 +65,14 @@ TEST(TombstoneRunsTest, AConsumerPassesEachTombstoneOnce) {
     queue.map.scanned_rows = 0;
     ASSERT_EQ(queue.Page("q:").rows.at(0).key, Job(i));
     EXPECT_LE(queue.map.scanned_rows, 10U);
-    queue.Write(Delete{Job(i)});
+    queue.Write(DeleteTxn(Job(i)));
   }
 }
 
 TEST(TombstoneRunsTest, AnExpiredRowIsNotSkippedAtAnEarlierDate) {
   Queue queue(2);
-  for (std::size_t i = 0; i < 20; ++i) queue.Write(Delete{Job(i)});
-  Put put{Job(10), "v"};
-  put.expiry_ms = 500;
-  queue.Write(put);
+  for (std::size_t i = 0; i < 20; ++i) queue.Write(DeleteTxn(Job(i)));
+  queue.Write(PutTxn(Job(10), "v", 500));
   EXPECT_EQ(queue.Head("q:", "", 600), "");
   EXPECT_EQ(queue.Head("q:", "", 400), Job(10));
 }
@@ -95,10 +92,10 @@ TEST(TombstoneRunsTest, RandomWritesAndRangesAgreeWithASet) {
     for (int step = 0; step < 2000; ++step) {
       const std::string key = random_key();
       if (dice() % (std::size_t{8} * seed) == 0) {
-        queue.Write(Put{key, "v"});
+        queue.Write(PutTxn(key, "v"));
         present.insert(key);
       } else {
-        queue.Write(Delete{key});
+        queue.Write(DeleteTxn(key));
         present.erase(key);
       }
       const std::string from = random_key();

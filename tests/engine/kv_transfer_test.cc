@@ -17,10 +17,10 @@ void Fill(Bed& bed) {
   const std::uint64_t a = bed.ApplyOne(OpenEntry(1, 1, 1)).index.value();
   const std::uint64_t b = bed.OpenSession();
   for (std::uint64_t i = 1; i <= 20; ++i) {
-    bed.Do(Put{"key" + std::to_string(i), std::string(i * 3, 'v')}, a, i);
-    bed.Do(Increment{"n", 1}, b, i);
+    bed.Do(PutTxn("key" + std::to_string(i), std::string(i * 3, 'v')), a, i);
+    bed.Do(IncrementTxn("n", 1), b, i);
   }
-  bed.Do(Put{"", ""});
+  bed.Do(PutTxn("", ""));
 }
 
 std::vector<Chunk> ChunksOf(const MapReader& pinned, std::size_t max_bytes) {
@@ -57,7 +57,8 @@ TEST(KvTransfer, ARebuiltMachineIsTheSentOneWhateverTheChunkSize) {
   ASSERT_EQ(*StateMachine::AppliedOf(*pinned), entry);
   const Digest digest = bed.machine.digest();
   const Revision revision = bed.machine.revision();
-  const ApplyResult later = bed.ApplyOne(CommandEntry(Put{"key1", "later"}));  // is not in the pin
+  const ApplyResult later =
+      bed.ApplyOne(CommandEntry(PutTxn("key1", "later")));  // is not in the pin
   std::size_t fewer = 1'000'000;
   for (const std::size_t max_bytes : {0u, 1u, 30u, 200u, 1u << 20}) {
     bed.map.page_rows = 1 + max_bytes % 7;
@@ -74,12 +75,12 @@ TEST(KvTransfer, ARebuiltMachineIsTheSentOneWhateverTheChunkSize) {
     EXPECT_EQ(machine->revision(), revision);
     // Its sessions came along: a retry is a retry here too.
     std::vector<ApplyResult> results;
-    const std::vector<Entry> retry = {CommandEntry(Put{"key1", "later"}),
-                                      CommandEntry(Increment{"n", 1}, 2, 20)};
+    const std::vector<Entry> retry = {CommandEntry(PutTxn("key1", "later")),
+                                      CommandEntry(IncrementTxn("n", 1), 2, 20)};
     ASSERT_TRUE(machine->Apply(later.index, retry, results).ok());
     EXPECT_EQ(results[0].reply, later.reply);
     EXPECT_LT(results[1].took_effect, later.index);
-    EXPECT_EQ(Decoded(results[1].reply).rows[0].value, "20");
+    EXPECT_EQ(TxnResultOf(results[1].reply).results.at(0).number, 20);
   }
   EXPECT_EQ(fewer, 1u);
 }
@@ -87,7 +88,7 @@ TEST(KvTransfer, ARebuiltMachineIsTheSentOneWhateverTheChunkSize) {
 TEST(KvTransfer, AChunkHoldsAboutItsLimitAndAtLeastOneRow) {
   Bed bed;
   Fill(bed);
-  bed.Do(Put{"large", std::string(1000, 'v')});
+  bed.Do(PutTxn("large", std::string(1000, 'v')));
   const std::size_t rows = bed.map.Raw(kTestSpace, Table::kRow).size() +
                            bed.map.Raw(kTestSpace, Table::kSession).size() +
                            bed.map.Raw(kTestSpace, Table::kSessionReply).size() + 1;

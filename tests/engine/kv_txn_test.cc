@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <tuple>
 
 #include "absl/strings/escaping.h"
 #include "engine/kv/owned_txn.h"
@@ -17,24 +18,19 @@ using Relation = TxnCompare::Relation;
 
 constexpr TxnClock kClock{.now_ms = 1000, .offset_ms = 7};
 
-Txn TxnOf(const std::vector<TxnOp>& then, const std::vector<TxnCompare>& compares = {},
-          const std::vector<TxnOp>& otherwise = {}) {
-  return {compares, {then.begin(), then.end()}, otherwise};
+std::string BatchOf(const std::vector<Txn>& txns) { return EncodeTxns(txns, kClock); }
+
+Payload Apply(Bed& bed, const std::vector<Txn>& txns) {
+  return bed.ApplyOne(CommandEntry(BatchOf(txns))).reply;
 }
 
-Transactions BatchOf(const std::vector<Txn>& txns) {
-  TxnBatchWriter batch(kClock);
-  for (const Txn& txn : txns) batch.Add(txn);
-  return CommandOf(std::move(batch));
-}
-
-std::vector<TxnResult> ResultsIn(const KvReply& reply) {
+std::vector<TxnResult> ResultsIn(const Payload& reply) {
   std::vector<TxnResult> results;
-  EXPECT_TRUE(DecodeTxnResults(reply.results, results));
+  EXPECT_TRUE(DecodeTxnResults(ResultsOf(reply.bytes()), results));
   return results;
 }
 
-TxnResult RunOne(Bed& bed, const Txn& txn) { return ResultsIn(bed.Do(BatchOf({txn}))).at(0); }
+TxnResult RunOne(Bed& bed, const Txn& txn) { return bed.Do(BatchOf({txn})); }
 
 std::string KeysIn(const OpResult& range) {
   std::string keys;
@@ -44,7 +40,7 @@ std::string KeysIn(const OpResult& range) {
 
 TEST(KvTxn, ComparesChooseTheBranch) {
   Bed bed;
-  bed.Do(Put{"a", "m"});
+  bed.Do(PutTxn("a", "m"));
   const auto holds = [&bed](const TxnCompare& compare) {
     const TxnResult result = RunOne(bed, TxnOf({GetOp{"a"}}, {compare}, {GetOp{"b"}}));
     EXPECT_EQ(result.results.at(0).status == OpStatus::kOk, result.status == S::kOk);
@@ -61,6 +57,31 @@ TEST(KvTxn, ComparesChooseTheBranch) {
   EXPECT_EQ(bed.machine.revision(), Revision(1));
 }
 
+TEST(KvTxn, AnEmptyValueIsPresentAndAKeyThatCameBackHasAnotherVersion) {
+  Bed bed;
+  EXPECT_EQ(bed.Do(PutIfTxn(IfValue("a", ""), "1")), ReplyOf(S::kConditionFailed, 0, Absent()));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfAbsent("a"), "")), Written(1, 2));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfAbsent("a"), "1")), ReplyOf(S::kConditionFailed, 1, Found(2, "")));
+  bed.Do(DeleteTxn("a"));
+  bed.Do(PutTxn("a", ""));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfVersion("a", At(2)), "1")),
+            ReplyOf(S::kConditionFailed, 3, Found(5, "")));
+  EXPECT_EQ(bed.Do(PutIfTxn(IfValue("a", ""), "1")), Written(4, 7));
+}
+
+TEST(KvTxn, ARefusedIncrementWritesNothing) {
+  for (const auto& [value, by, status] :
+       {std::tuple("2x", 1, OpStatus::kNotANumber), std::tuple("", 1, OpStatus::kNotANumber),
+        std::tuple("9223372036854775808", -1, OpStatus::kNotANumber),
+        std::tuple("9223372036854775807", 1, OpStatus::kOverflow),
+        std::tuple("-9223372036854775808", -1, OpStatus::kOverflow)}) {
+    Bed bed;
+    bed.Do(PutTxn("n", value));
+    EXPECT_EQ(bed.Do(OpsTxn({IncrementOp{"n", by}})), ReplyOf(S::kOk, 1, OpResult{status}));
+    EXPECT_EQ(bed.Read("n"), Found(1, value));
+  }
+}
+
 TEST(KvTxn, OperationsSeeEarlierOnesAndRaiseTheRevisionOnce) {
   Bed bed;
   EXPECT_EQ(Render(RunOne(bed, TxnOf({IncrementOp{"n", 4}, AppendOp{"n", "2"}, IncrementOp{"n", 1},
@@ -70,17 +91,17 @@ TEST(KvTxn, OperationsSeeEarlierOnesAndRaiseTheRevisionOnce) {
             "ok rev=1 (ok number=4) (ok number=2) (ok number=43) (ok) (ok number=2 expiry=1050 "
             "value=\"43\")"
             " (condition_failed) (skipped) (ok) (not_found)");
-  EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0), (ReplyRow{"n", At(1), "43", 1050}));
+  EXPECT_EQ(bed.Read("n"), Found(1, "43", 1050));
   bed.ExpectDigestFromScratch();
 }
 
 TEST(KvTxn, RangesMergeStoredRowsWithEarlierWritesOfTheBatchAndTheTransaction) {
   Bed bed;
-  for (const char* const key : {"a", "c", "e", "g"}) bed.Do(Put{key, "v"});
+  for (const char* const key : {"a", "c", "e", "g"}) bed.Do(PutTxn(key, "v"));
   const std::vector<TxnResult> results = ResultsIn(
-      bed.Do(BatchOf({TxnOf({PutOp{"b", "v"}, DeleteOp{"c"}}),
-                      TxnOf({PutOp{"d", "v"}, DeleteOp{"e"}, RangeOp{"", ""}, RangeOp{"b", "", 1},
-                             DeleteRangeOp{"b", "g"}, RangeOp{"", ""}})})));
+      Apply(bed, {TxnOf({PutOp{"b", "v"}, DeleteOp{"c"}}),
+                  TxnOf({PutOp{"d", "v"}, DeleteOp{"e"}, RangeOp{"", ""}, RangeOp{"b", "", 1},
+                         DeleteRangeOp{"b", "g"}, RangeOp{"", ""}})}));
   const auto& ops = results.at(1).results;
   EXPECT_EQ(KeysIn(ops.at(2)), "abdg");
   EXPECT_EQ(KeysIn(ops.at(3)), "b");
@@ -106,10 +127,13 @@ TEST(KvTxn, OneThatExceedsALimitChangesNothingAndSparesItsBatch) {
                              after_marker(5, GetOp{"k"}), after_marker(18, GetOp{"k", false}),
                              after_marker(3, PutOp{"k", "0123456789"})}) {
     Bed bed(limits);
-    bed.Do(Put{"k", "0123456789"});
-    const KvReply reply = bed.Do(BatchOf({too_big, TxnOf({PutOp{"other", "1"}})}));
-    EXPECT_EQ(Render(reply), "condition_failed rev=2 [too_big rev=1] [ok rev=2 (ok)]");
-    EXPECT_EQ(bed.Ask(Get{"m"}).status, S::kNotFound);
+    bed.Do(PutTxn("k", "0123456789"));
+    const Payload reply = Apply(bed, {too_big, TxnOf({PutOp{"other", "1"}})});
+    EXPECT_EQ(DecodeReply(reply.bytes())->status, S::kConditionFailed);
+    EXPECT_EQ(DecodeReply(reply.bytes())->revision, Revision(2));
+    EXPECT_EQ(ResultsIn(reply),
+              (std::vector{ReplyOf(S::kTooBig, 1), ReplyOf(S::kOk, 2, OpResult())}));
+    EXPECT_EQ(bed.Read("m"), Absent());
   }
 }
 
@@ -118,22 +142,22 @@ TEST(KvTxn, ARetryGetsTheFirstResultsUnlessTheyWereTooLargeToRecord) {
   limits.max_range_bytes = limits.session_window_bytes = 100;
   Bed bed(limits);
   const std::uint64_t session = bed.OpenSession();
-  const Transactions small = BatchOf({TxnOf({IncrementOp{"n", 1}})});
-  const KvReply first = bed.Do(small, session, 1);
+  const std::string small = BatchOf({TxnOf({IncrementOp{"n", 1}})});
+  const TxnResult first = bed.Do(small, session, 1);
   EXPECT_EQ(bed.Do(small, session, 1), first);
-  bed.Do(Put{"k", std::string(300, 'v')});
-  const Transactions large = BatchOf({TxnOf({GetOp{"k"}, IncrementOp{"n", 1}})});
-  EXPECT_EQ(ResultsIn(bed.Do(large, session, 2)).at(0).results.at(1).number, 2);
+  bed.Do(PutTxn("k", std::string(300, 'v')));
+  const std::string large = BatchOf({TxnOf({GetOp{"k"}, IncrementOp{"n", 1}})});
+  EXPECT_EQ(bed.Do(large, session, 2).results.at(1).number, 2);
   bed.Reopen();
   EXPECT_EQ(Render(bed.Do(large, session, 2)), "ok rev=3");
-  EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0).value, "2");
+  EXPECT_EQ(bed.Read("n").value, "2");
 }
 
 TEST(KvTxn, AQueryMustNotWrite) {
   const Bed bed;
   EXPECT_EQ(bed.Ask(BatchOf({TxnOf({PutOp{"k", "v"}})})).status, S::kMalformed);
   EXPECT_EQ(Render(bed.Ask(BatchOf({TxnOf({GetOp{"k"}, CountOp{}})}))),
-            "ok rev=0 [ok rev=0 (not_found) (ok)]");
+            "ok rev=0 (not_found) (ok)");
 }
 
 TEST(KvTxn, AStoredValueCanBeReadWhateverTheLimitsOfTransactions) {
@@ -141,35 +165,35 @@ TEST(KvTxn, AStoredValueCanBeReadWhateverTheLimitsOfTransactions) {
   limits.max_txn_bytes = 10;
   Bed bed(limits);
   const std::string value(100, 'v');
-  bed.Do(Put{"k", value});
-  const std::vector<TxnResult> results =
-      ResultsIn(bed.Ask(BatchOf({TxnOf({GetOp{"k"}}), TxnOf({GetOp{"k"}, GetOp{"k"}})})));
+  bed.Do(PutTxn("k", value));
+  const std::vector<TxnResult> results = ResultsIn(
+      *bed.machine.Answer(BatchOf({TxnOf({GetOp{"k"}}), TxnOf({GetOp{"k"}, GetOp{"k"}})})));
   EXPECT_EQ(results.at(0).results.at(0).value, value);
   EXPECT_EQ(results.at(1).status, S::kTooBig);
 }
 
 TEST(KvTxn, ATypedQueryGetsTheResultOfTheEncodedOne) {
   Bed bed;
-  bed.Do(Put{"k", "v"});
+  bed.Do(PutTxn("k", "v"));
   const Txn txn = TxnOf({GetOp{"k"}, RangeOp{"", ""}, CountOp{}});
-  EXPECT_EQ(bed.machine.Answer(txn).value(), ResultsIn(bed.Ask(BatchOf({txn}))).at(0));
+  EXPECT_EQ(bed.machine.Answer(txn).value(), bed.Ask(BatchOf({txn})));
 }
 
 TEST(KvTxn, AVersionOpTellsTheVersionOfTheWrittenRows) {
   Bed bed;
-  bed.Do(Put{"a", "1"});
+  bed.Do(PutTxn("a", "1"));
   EXPECT_EQ(RunOne(bed, TxnOf({PutOp{"b", "2"}, VersionOp{}})).results.at(1),
             OpResult{.version = At(2)});
-  EXPECT_EQ(bed.Ask(Get{"b"}).rows.at(0), Found("b", 2, "2"));
+  EXPECT_EQ(bed.Read("b"), Found(2, "2"));
 }
 
 TEST(KvTxn, ABatchOpStartsTheNextVersionForTheLaterTransactionsOfItsEntry) {
   Bed bed;
   const BatchOp next{.starts_version = true};
-  const std::vector<TxnResult> results = ResultsIn(
-      bed.Do(BatchOf({TxnOf({next, VersionOp{}, PutOp{"a", "1"}}),
-                      TxnOf({BatchOp{}, VersionOp{}, PutOp{"b", "1"}}), TxnOf({next, VersionOp{}}),
-                      TxnOf({PutOp{"c", "1"}, VersionOp{}})})));
+  const std::vector<TxnResult> results =
+      ResultsIn(Apply(bed, {TxnOf({next, VersionOp{}, PutOp{"a", "1"}}),
+                            TxnOf({BatchOp{}, VersionOp{}, PutOp{"b", "1"}}),
+                            TxnOf({next, VersionOp{}}), TxnOf({PutOp{"c", "1"}, VersionOp{}})}));
   std::vector<Version> told;
   told.reserve(results.size());
   for (const TxnResult& result : results) told.push_back(result.results.at(1).version);
@@ -177,7 +201,7 @@ TEST(KvTxn, ABatchOpStartsTheNextVersionForTheLaterTransactionsOfItsEntry) {
   bed.Do(BatchOf({TxnOf({PutOp{"d", "1"}})}));
   bed.Reopen();
   std::vector<Version> stored;
-  for (const ReplyRow& row : bed.Ask(Range{"", "", 0}).rows) stored.push_back(row.version);
+  for (const ReplyRow& row : bed.Scan().rows) stored.push_back(row.version);
   EXPECT_EQ(stored, (std::vector<Version>{{0, 1, 0}, {0, 1, 1}, {0, 1, 2}, {0, 2, 0}}));
   bed.ExpectDigestFromScratch();
 }
@@ -186,13 +210,13 @@ TEST(KvTxn, ABatchStopsOnceItHasReturnedTheBytesOfItsBatchOp) {
   for (const auto& [max_bytes, runs] :
        {std::pair(5U, 1U), std::pair(6U, 2U), std::pair(10U, 2U), std::pair(0U, 3U)}) {
     Bed bed;
-    bed.Do(Put{"k", "12345"});
+    bed.Do(PutTxn("k", "12345"));
     const Txn txn = TxnOf({GetOp{"k"}, IncrementOp{"n", 1}});
-    const KvReply reply =
-        bed.Do(BatchOf({TxnOf({BatchOp{.max_reply_bytes = max_bytes}}), txn, txn, txn}));
-    EXPECT_EQ(reply.status, S::kOk);
+    const Payload reply =
+        Apply(bed, {TxnOf({BatchOp{.max_reply_bytes = max_bytes}}), txn, txn, txn});
+    EXPECT_EQ(DecodeReply(reply.bytes())->status, S::kOk);
     EXPECT_EQ(ResultsIn(reply).size(), 1 + runs) << max_bytes;
-    EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0).value, std::to_string(runs)) << max_bytes;
+    EXPECT_EQ(bed.Read("n").value, std::to_string(runs)) << max_bytes;
   }
 }
 
@@ -209,7 +233,7 @@ TEST(KvTxn, ALeasedPutAttachesItsKeyUntilTheNextWrite) {
   const Txn txn = TxnOf({LeasedPutOp{"a", "1", 7}, LeasedPutOp{"b", "2", 7},
                          LeasedPutOp{"c", "3", 7}, PutOp{"c", "4"}});
   EXPECT_EQ(RunOne(bed, txn).status, S::kOk);
-  bed.Do(Put{"b", "5"});
+  bed.Do(PutTxn("b", "5"));
   bed.Reopen();
   std::vector<std::int64_t> leases;
   for (const history::KeyValue& row : RunStep(bed, history::Read{{"a", "z"}}).rows)
@@ -239,14 +263,6 @@ TEST(KvTxn, ARefusedLeasedPutChangesNothing) {
     EXPECT_EQ(RunOne(bed, TxnOf({LeasedPutOp{key, "v", 7}})).status, S::kOk);
   expect_refusal(S::kLeaseFull);
   EXPECT_EQ(RunOne(bed, TxnOf({LeasedPutOp{"a", "again", 7}})).status, S::kOk);
-}
-
-TEST(KvTxn, OnlyTheOperationsOfClusterVersion4NeedIt) {
-  for (const TxnOp& op : {TxnOp(VersionOp{}), TxnOp(BatchOp{}), TxnOp(LeasedPutOp{"k", "v", 7})}) {
-    EXPECT_TRUE(Summarize(TxnOf({op})).needs_version4);
-    EXPECT_TRUE(Summarize(TxnOf({}, {}, {op})).needs_version4);
-  }
-  EXPECT_FALSE(Summarize(TxnOf({PutOp{"k", "v"}, ClaimOp{}})).needs_version4);
 }
 
 TEST(OwnedTxn, KeepsItsStringsAcrossMovesAndCopies) {
@@ -281,12 +297,12 @@ TEST(OwnedTxn, KeepsItsStringsAcrossMovesAndCopies) {
 
 // Logs and session windows hold these bytes.
 TEST(KvTxn, KeepsItsStoredLayout) {
-  const Transactions batch = BatchOf(
+  const std::string batch = BatchOf(
       {TxnOf({GetOp{"a"}, RangeOp{"a", "b", 3}, CountOp{}, GuardOp{{"a", Condition::kPresent}, 0},
               PutOp{"a", "1", {Ttl::Kind::kRelative, 2}}, GetOp{"a"}, IncrementOp{"a", -2},
               AppendOp{"a", "0"}, ExpireOp{.key = "a", .if_later = true}, DeleteRangeOp{"b", "c"}},
              {{"a", Condition::kVersion, Relation::kLess, At(5)}}, {DeleteOp{"a"}})});
-  EXPECT_EQ(absl::BytesToHexString(EncodeCommand(batch)),
+  EXPECT_EQ(absl::BytesToHexString(batch),
             "09e8070e43"
             "000161020200050000"
             "02016101"
@@ -301,21 +317,21 @@ TEST(KvTxn, KeepsItsStoredLayout) {
             "0801620163"
             "01070161");
   Bed bed;
-  EXPECT_EQ(absl::BytesToHexString(EncodeReply(bed.Do(batch))),
+  EXPECT_EQ(absl::BytesToHexString(std::string(bed.ApplyOne(CommandEntry(batch)).reply.bytes())),
             "01010301010a01000000000002000000000d02ea07013100010100010600000000");
 }
 
 TEST(KvTxn, KeepsTheStoredLayoutOfClusterVersion4) {
-  const Transactions batch =
+  const std::string batch =
       BatchOf({TxnOf({BatchOp{.starts_version = true, .max_reply_bytes = 300}}),
                TxnOf({VersionOp{}}), TxnOf({LeasedPutOp{"a", "1", -2}})});
-  EXPECT_EQ(absl::BytesToHexString(EncodeCommand(batch)),
+  EXPECT_EQ(absl::BytesToHexString(batch),
             "09e8070e"
             "041001ac02"
             "010f"
             "06110161013103");
   Bed bed;
-  EXPECT_EQ(absl::BytesToHexString(EncodeReply(bed.Do(batch))),
+  EXPECT_EQ(absl::BytesToHexString(std::string(bed.ApplyOne(CommandEntry(batch)).reply.bytes())),
             "030003"
             "0100010000"
             "0100010002000101"

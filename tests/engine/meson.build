@@ -33,7 +33,6 @@ engine_tests = [
   'kv_state_machine_test',
   'kv_tombstone_runs_test',
   'kv_transfer_test',
-  'kv_translate_test',
   'kv_txn_test',
   'long_outage_test',
   'lost_state_step_test',

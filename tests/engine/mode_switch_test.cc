@@ -32,16 +32,14 @@ class ModeSwitch : public testing::Test {
     const Cluster::Answer* answer = cluster.AnswerTo(id);
     return answer == nullptr ? Outcome{} : answer->outcome;
   }
-  Outcome Put(NodeId node, std::string key, std::string value) {
-    return Do(node, RequestKind::kWrite,
-              EncodeCommand(quorate::Put{std::move(key), std::move(value)}), Milliseconds(300));
+  Outcome Put(NodeId node, std::string_view key, std::string_view value) {
+    return Do(node, RequestKind::kWrite, PutTxn(key, value), Milliseconds(300));
   }
-  std::optional<std::string> ValueAt(NodeId node, std::string key) {
-    const Outcome outcome =
-        Do(node, RequestKind::kRead, EncodeQuery(Get{std::move(key)}), Milliseconds(300));
+  std::optional<std::string> ValueAt(NodeId node, std::string_view key) {
+    const Outcome outcome = Do(node, RequestKind::kRead, GetTxn(key), Milliseconds(300));
     EXPECT_EQ(outcome.kind, OutcomeKind::kDone) << NameOf(outcome.refusal);
     if (outcome.kind != OutcomeKind::kDone) return std::nullopt;
-    return DecodeReply(outcome.result.bytes()).value().rows.at(0).value;
+    return ValueIn(outcome.result);
   }
   SwitchReply Ask(NodeId node, Mode to, std::uint32_t epoch) {
     const Outcome outcome =
@@ -78,7 +76,7 @@ TEST_F(ModeSwitch, ThereAndBackAndThereAgain) {
   const Outcome written = Put(kB, "k", "strong again");
   EXPECT_EQ(written.kind, OutcomeKind::kDone);
   EXPECT_TRUE(written.token.empty());
-  EXPECT_EQ(DecodeReply(written.result.bytes()).value().rows.at(0).version.era, 2u);
+  EXPECT_EQ(TxnResultOf(written.result).results.at(1).version.era, 2u);
   EXPECT_EQ(Ask(kB, Mode::kStrong, 1).status, SwitchStatus::kSwitched);
 
   EXPECT_EQ(Ask(kA, Mode::kEventual, 4).status, SwitchStatus::kSwitched);
@@ -114,13 +112,11 @@ TEST_F(ModeSwitch, AMemberThatIsAwayIsNamedAndNobodyStopsWriting) {
 }
 
 TEST_F(ModeSwitch, ANodeThatIsCutOffSaysSoAtOnceAndGoesOnOnceItsNamespaceIsEventual) {
-  const auto at_once = [&] {
-    return Do(kC, RequestKind::kWrite, EncodeCommand(quorate::Put{"k", "v"}));
-  };
+  const auto at_once = [&] { return Do(kC, RequestKind::kWrite, PutTxn("k", "v")); };
   cluster.Isolate(kC);
   cluster.Run(Seconds(2));
   EXPECT_EQ(at_once().refusal, Refusal::kNoLeader);
-  EXPECT_EQ(Do(kC, RequestKind::kRead, EncodeQuery(Get{"k"})).refusal, Refusal::kNoLeader);
+  EXPECT_EQ(Do(kC, RequestKind::kRead, GetTxn("k")).refusal, Refusal::kNoLeader);
   cluster.Heal();
   cluster.Run(Seconds(1));
   Ask(kA, Mode::kEventual, 0);
@@ -135,7 +131,7 @@ TEST_F(ModeSwitch, AWriteThatWasAppliedIsKnownAtEveryNodeAfterwards) {
   add.group = kSpace;
   add.session = SessionId(opened.serial.value());
   add.seq = SessionSeq(1);
-  add.payload = Payload(EncodeCommand(Increment{"n", 1}));
+  add.payload = Payload(IncrementTxn("n", 1));
   const auto ask = [&](NodeId node) {
     const RequestId id = cluster.Ask(node, add);
     cluster.Run(Milliseconds(300));
@@ -160,7 +156,7 @@ TEST_F(ModeSwitch, WhoNamesAModeOrAnEpochIsServedInIt) {
   ClientRequest read;
   read.group = kSpace;
   read.kind = RequestKind::kRead;
-  read.payload = Payload(EncodeQuery(Get{"k"}));
+  read.payload = Payload(GetTxn("k"));
   read.require_mode = Mode::kStrong;
   const auto ask = [&] {
     const RequestId id = cluster.Ask(kB, read);
@@ -273,7 +269,7 @@ class SpoiledRows : public ModeSwitch {
     row.back() = static_cast<char>(row.back() ^ 1);
     const MapChange spoiled{Table::kRow, "k", row};
     ASSERT_TRUE(cluster.map(node).Write(space, std::span(&spoiled, 1)).ok());
-    Do(kA, RequestKind::kWrite, EncodeCommand(quorate::Put{"k", "later"}));
+    Do(kA, RequestKind::kWrite, PutTxn("k", "later"));
   }
   // As Run, but that nobody gets a state.
   void RunWithoutStates(Duration span) {
@@ -337,9 +333,8 @@ TEST_F(SpoiledRows, AreShownToNobodyAndEndASwitchBeforeAnybodyStopsWriting) {
     ASSERT_EQ(figures->damaged.size(), 1u);
     EXPECT_EQ(figures->damaged[0], odd);
   }
-  EXPECT_EQ(Do(odd, RequestKind::kRead, EncodeQuery(Get{"k"})).refusal, Refusal::kLoading);
-  EXPECT_EQ(Do(odd, RequestKind::kWrite, EncodeCommand(quorate::Put{"k", "x"})).refusal,
-            Refusal::kLoading);
+  EXPECT_EQ(Do(odd, RequestKind::kRead, GetTxn("k")).refusal, Refusal::kLoading);
+  EXPECT_EQ(Do(odd, RequestKind::kWrite, PutTxn("k", "x")).refusal, Refusal::kLoading);
   cluster.Ask(kA, RequestKind::kSwitchMode, kSpace, Encode(SwitchMode{Mode::kStrong, 1}));
   RunWithoutStates(Seconds(1));
   EXPECT_EQ(ModeAt(kA).phase, Phase::kPredrain) << "it may be replaced in time";
@@ -369,8 +364,7 @@ TEST(ModeSwitchOfAFew, AListenerThatIsAwayKeepsNoMajorityAway) {
     request.kind = copies == Copies() ? RequestKind::kRead : RequestKind::kWrite;
     request.copies = copies;
     request.read_level = level;
-    request.payload =
-        Payload(copies == Copies() ? EncodeQuery(Get{"k"}) : EncodeCommand(quorate::Put{"k", "v"}));
+    request.payload = Payload(copies == Copies() ? GetTxn("k") : PutTxn("k", "v"));
     const RequestId id = cluster.Ask(kA, request);
     cluster.Run(Seconds(3));
     return cluster.AnswerTo(id)->outcome.kind;

@@ -260,9 +260,8 @@ TEST_F(OldDiskRecovery, ARecoveringNodeRefusesTheClientsOfEitherMode) {
   const auto refusals = [&] {
     std::vector<std::optional<Refusal>> all;
     for (const GroupId group : {kDefaultNamespace, eventual}) {
-      all.push_back(RefusalOf(cluster_.Ask(kC, RequestKind::kRead, group, EncodeQuery(Get{"k"}))));
-      all.push_back(RefusalOf(
-          cluster_.Ask(kC, RequestKind::kWrite, group, EncodeCommand(quorate::Put{"k", "v"}))));
+      all.push_back(RefusalOf(cluster_.Ask(kC, RequestKind::kRead, group, GetTxn("k"))));
+      all.push_back(RefusalOf(cluster_.Ask(kC, RequestKind::kWrite, group, PutTxn("k", "v"))));
     }
     return all;
   };
@@ -347,8 +346,7 @@ TEST_F(StartWait, LeavesAnIdleEventualNamespaceAlone) {
 
   cluster_.Isolate(follower);
   cluster_.Restart(follower);
-  EXPECT_TRUE(IsDone(cluster_.Ask(follower, RequestKind::kWrite, eventual,
-                                  EncodeCommand(quorate::Put{"k", "v"}))));
+  EXPECT_TRUE(IsDone(cluster_.Ask(follower, RequestKind::kWrite, eventual, PutTxn("k", "v"))));
 }
 
 // ---- beyond the fault model

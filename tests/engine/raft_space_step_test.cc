@@ -1,8 +1,8 @@
 // A failed sync, a full disk, and a map that is slow: rule 15 of docs/internals/raft.md.
 #include <gtest/gtest.h>
 
-#include "engine/kv/v1/command.h"
 #include "tests/engine/replica_fixture.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::raft_space_step_test {
 namespace {
@@ -54,7 +54,7 @@ TEST(Rule15, ALeaderWhoseFollowersLackSpaceTakesOnlyDeletes) {
   EXPECT_EQ(Fixture::Records<AppendEntries>(f.Propose("x")).size(), 1u);
   f.BeatReplyFrom(3, full);
   EXPECT_EQ(Fixture::All<Reply>(f.Propose("y")).at(0).outcome.refusal, Refusal::kNoSpace);
-  EXPECT_EQ(Fixture::Records<AppendEntries>(f.Propose(EncodeCommand(Delete{"k"}))).size(), 1u);
+  EXPECT_EQ(Fixture::Records<AppendEntries>(f.Propose(DeleteTxn("k"))).size(), 1u);
 }
 
 TEST(Rule15, AFollowerUsesItsReserveForWhatTheLeaderHasAccepted) {

@@ -28,13 +28,13 @@ class Repair : public testing::Test {
   }
   // Returns the index of its entry.
   std::uint64_t Write(NodeId node, const std::string& key, GroupId group = kDefaultNamespace) {
-    const Outcome outcome = OutcomeOf(
-        cluster_.Ask(node, RequestKind::kWrite, group, EncodeCommand(Put{key, "value of " + key})));
+    const Outcome outcome =
+        OutcomeOf(cluster_.Ask(node, RequestKind::kWrite, group, PutTxn(key, "value of " + key)));
     EXPECT_EQ(outcome.kind, OutcomeKind::kDone);
     return outcome.serial.value();
   }
   Outcome Read(NodeId node, const std::string& key, GroupId group = kDefaultNamespace) {
-    return OutcomeOf(cluster_.Ask(node, RequestKind::kRead, group, EncodeQuery(Get{key})));
+    return OutcomeOf(cluster_.Ask(node, RequestKind::kRead, group, GetTxn(key)));
   }
   bool Has(NodeId node, const std::string& key, GroupId group = kDefaultNamespace) {
     return Read(node, key, group).result.bytes().find("value of " + key) != std::string::npos;

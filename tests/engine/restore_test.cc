@@ -7,7 +7,6 @@
 #include <string>
 
 #include "engine/base/prf.h"
-#include "engine/kv/reply.h"
 #include "tests/cluster/cluster.h"
 
 namespace quorate::restore_test {
@@ -32,25 +31,23 @@ class RestoredCluster {
     while (nodes.AnswerTo(id) == nullptr) nodes.Run(Milliseconds(10));
     return nodes.AnswerTo(id)->outcome;
   }
-  Outcome Submit(NodeId node, const Command& command) {
-    return OutcomeOf(nodes.Ask(node, RequestKind::kWrite, kEventual, EncodeCommand(command)));
+  Outcome Submit(NodeId node, const std::string& command) {
+    return OutcomeOf(nodes.Ask(node, RequestKind::kWrite, kEventual, command));
   }
   // These note what every node has to show in the end.
   void Write(NodeId node, const std::string& key, const std::string& value = "v") {
-    ASSERT_EQ(Submit(node, Put{key, value}).kind, OutcomeKind::kDone) << key;
+    ASSERT_EQ(Submit(node, PutTxn(key, value)).kind, OutcomeKind::kDone) << key;
     expected_[key] = value;
   }
   void WriteMany(NodeId node, const std::string& prefix, int count) {
     for (int i = 0; i < count; ++i) Write(node, prefix + std::to_string(i));
   }
   void Erase(NodeId node, const std::string& key) {
-    ASSERT_EQ(Submit(node, Delete{key}).kind, OutcomeKind::kDone) << key;
+    ASSERT_EQ(Submit(node, DeleteTxn(key)).kind, OutcomeKind::kDone) << key;
     expected_[key] = std::nullopt;
   }
   std::optional<std::string> Read(NodeId node, const std::string& key) {
-    const auto reply =
-        DecodeReply(nodes.host(node)->machine(kEventual)->Answer(EncodeQuery(Get{key}))->bytes());
-    return reply->rows.empty() ? std::nullopt : reply->rows.front().value;
+    return ValueIn(nodes.host(node)->machine(kEventual)->Answer(GetTxn(key)).value());
   }
   void BootAlone(NodeId node, const Cluster::Disk& disk) {
     nodes.RestoreDisk(node, disk);
@@ -108,7 +105,7 @@ ClientRequest ReadOf(const std::string& key) {
           .kind = RequestKind::kRead,
           .session = {},
           .seq = {},
-          .payload = Payload(EncodeQuery(Get{key})),
+          .payload = Payload(GetTxn(key)),
           .timeout = {}};
 }
 
@@ -214,12 +211,12 @@ TEST(Restore, AWriteBelowTheHorizonHasOneResultEverywhere) {
     RestoredCluster cluster(Compacting());
     const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
     cluster.nodes.Run(Seconds(20));
-    cluster.Submit(kA, Put{"k", "old"});
-    cluster.Submit(kA, Delete{"k"});
+    cluster.Submit(kA, PutTxn("k", "old"));
+    cluster.Submit(kA, DeleteTxn("k"));
     cluster.nodes.Run(Milliseconds(wait_ms));
     cluster.nodes.SetWallError(kC, Seconds(-15));
     cluster.BootAlone(kC, copy);
-    ASSERT_EQ(cluster.Submit(kC, Put{"k", "alone"}).kind, OutcomeKind::kDone);
+    ASSERT_EQ(cluster.Submit(kC, PutTxn("k", "alone")).kind, OutcomeKind::kDone);
     cluster.nodes.Heal();
     cluster.ExpectHealed();
     for (const NodeId node : {kB, kC}) EXPECT_EQ(cluster.Read(node, "k"), cluster.Read(kA, "k"));
@@ -491,7 +488,7 @@ TEST(Restore, ATokenOfTheNewLogIsServedEverywhere) {
   cluster.BootAlone(kC, copy);
   cluster.WriteMany(kC, "alone", 3);
   ClientRequest read = ReadOf("k");
-  read.token = cluster.Submit(kC, Put{"k", "mine"}).token;
+  read.token = cluster.Submit(kC, PutTxn("k", "mine")).token;
   cluster.nodes.Heal();
   cluster.ExpectHealed();
   for (const NodeId node : {kA, kC}) {
@@ -505,7 +502,7 @@ TEST(Restore, ATokenOfALostWriteIsServedOnceAllHaveReported) {
   const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
   cluster.nodes.Isolate(kC);
   ClientRequest read = ReadOf("k");
-  read.token = cluster.Submit(kC, Put{"k", "lost"}).token;
+  read.token = cluster.Submit(kC, PutTxn("k", "lost")).token;
   EXPECT_NE(cluster.OutcomeOf(cluster.nodes.Ask(kA, read)).kind, OutcomeKind::kDone);
   cluster.BootAlone(kC, copy);
   cluster.nodes.Heal();
@@ -519,7 +516,7 @@ TEST(Restore, ATokenOfAForgottenWriteIsNotWaivedOnAnOldReport) {
   const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
   cluster.nodes.Isolate(kB);
   ClientRequest read = ReadOf("k");
-  read.token = cluster.Submit(kC, Put{"k", "mine"}).token;
+  read.token = cluster.Submit(kC, PutTxn("k", "mine")).token;
   cluster.nodes.RestoreDisk(kC, copy);
   cluster.nodes.Heal();
   cluster.nodes.Isolate(kA);
@@ -532,8 +529,7 @@ TEST(Restore, ATokenOfAForgottenWriteIsNotWaivedOnAnOldReport) {
 TEST(Restart, ASoleMemberMergesALogBeforeItAppliesItsSeal) {
   Cluster nodes(1);
   const auto put = [&](const std::string& key) {
-    const RequestId id =
-        nodes.Ask(kA, RequestKind::kWrite, kEventual, EncodeCommand(Put{key, "v"}));
+    const RequestId id = nodes.Ask(kA, RequestKind::kWrite, kEventual, PutTxn(key, "v"));
     while (nodes.AnswerTo(id) == nullptr) nodes.Sync(kA) || nodes.Work(kA);
   };
   nodes.Run(Seconds(1));
@@ -550,8 +546,8 @@ TEST(Restart, ASoleMemberMergesALogBeforeItAppliesItsSeal) {
   nodes.RestoreDisk(kA, {nodes.log(kA), empty});
   nodes.Boot(kA);
   nodes.Run(Seconds(2));
-  const auto reply = nodes.host(kA)->machine(kEventual)->Answer(EncodeQuery(Get{"first"}));
-  EXPECT_EQ(DecodeReply(reply->bytes())->rows.at(0).value, "v");
+  const auto reply = nodes.host(kA)->machine(kEventual)->Answer(GetTxn("first"));
+  EXPECT_EQ(ValueIn(reply.value()), "v");
 }
 
 TEST(Restart, ASoleMemberThatHasLostTheStateOfADeletedLogStops) {
@@ -564,37 +560,13 @@ TEST(Restart, ASoleMemberThatHasLostTheStateOfADeletedLogStops) {
   for (const char* const key : {"sealed", "current"}) {
     nodes.Restart(kA);
     nodes.Run(Seconds(1));
-    nodes.Ask(kA, RequestKind::kWrite, kEventual, EncodeCommand(Put{key, "v"}));
+    nodes.Ask(kA, RequestKind::kWrite, kEventual, PutTxn(key, "v"));
     nodes.Run(Seconds(5));
   }
   nodes.RestoreDisk(kA, {nodes.log(kA), empty});
   nodes.Boot(kA);
   nodes.Run(Seconds(2));
   EXPECT_EQ(nodes.host(kA)->replica().stop_reason(), StopReason::kDataLoss);
-}
-
-Options AtVersion(ClusterVersion version) {
-  Options options = Cluster::TestOptions();
-  options.max_cluster_version = version;
-  return options;
-}
-
-TEST(Restore, BelowClusterVersion7ANodeThatHasForkedStops) {
-  for (const auto version : {kClusterVersion3, kClusterVersion6}) {
-    for (const int alone : {3, 8, 20}) {
-      SCOPED_TRACE(testing::Message() << version.value() << " " << alone);
-      RestoredCluster cluster(AtVersion(version));
-      cluster.RestoreNodeC(8, alone);
-      cluster.nodes.Heal();
-      cluster.nodes.Run(Seconds(5));
-      EXPECT_EQ(cluster.ReplicaOf(kC).stop_reason(), StopReason::kForked);
-      for (const NodeId node : {kA, kB}) {
-        EXPECT_FALSE(cluster.ReplicaOf(node).stopped());
-        EXPECT_EQ(cluster.Read(node, "forgotten7"), "v");
-        EXPECT_EQ(cluster.Read(node, "alone2"), std::nullopt);
-      }
-    }
-  }
 }
 
 // Its links have not noticed the resume, because the peer that it meets first may lag.
@@ -629,13 +601,6 @@ TEST(Resume, ANodeThatHasForkedItsLogStopsAndKeepsIt) {
   }
 }
 
-TEST(Restore, BelowClusterVersion7ANodeThatHasNotWrittenCatchesUp) {
-  RestoredCluster cluster(AtVersion(kClusterVersion6));
-  cluster.RestoreNodeC(8, 0);
-  cluster.nodes.Heal();
-  cluster.ExpectHealed();
-}
-
 void RestartAndWrite(RestoredCluster& cluster, NodeId node, int number) {
   cluster.nodes.Restart(node);
   cluster.nodes.Run(Milliseconds(700));
@@ -647,7 +612,7 @@ TEST(Restart, LogsOfFormerBootsLeaveTheVectorsAndTheDisk) {
   options.era.max_sealed_ends = 4;
   RestoredCluster cluster(options);
   ClientRequest read = ReadOf("first");
-  read.token = cluster.Submit(kC, Put{"first", "mine"}).token;
+  read.token = cluster.Submit(kC, PutTxn("first", "mine")).token;
   for (int i = 0; i < 20; ++i) {
     RestartAndWrite(cluster, kC, i);
     ASSERT_LE(cluster.LogsOf(kA).have().origins().size(), 3U);
@@ -670,12 +635,12 @@ TEST(Restart, AMajoritySealsWhileAMemberIsAway) {
   cluster.nodes.Isolate(kB);
   cluster.Write(kB, "away");
   ClientRequest read = ReadOf("first");
-  cluster.Submit(kC, Put{"first", "mine"});
+  cluster.Submit(kC, PutTxn("first", "mine"));
   for (int i = 0; i < 20; ++i) {
     RestartAndWrite(cluster, kC, i);
     ASSERT_LE(cluster.LogsOf(kA).have().origins().size(), 8U);
   }
-  read.token = cluster.Submit(kC, Put{"last", "v"}).token;
+  read.token = cluster.Submit(kC, PutTxn("last", "v")).token;
   EXPECT_NE(cluster.OutcomeOf(cluster.nodes.Ask(kB, read)).kind, OutcomeKind::kDone);
   cluster.nodes.Heal();
   cluster.ExpectHealed();
@@ -691,7 +656,7 @@ TEST(Restart, ANodeWithTooManyUnsealedLogsRefusesWritesUntilTheyAreSealed) {
   for (int i = 0; i < 5; ++i) RestartAndWrite(cluster, kC, i);
   cluster.nodes.Restart(kC);
   cluster.nodes.Run(Seconds(1));
-  EXPECT_EQ(cluster.Submit(kC, Put{"refused", "v"}).kind, OutcomeKind::kNotApplied);
+  EXPECT_EQ(cluster.Submit(kC, PutTxn("refused", "v")).kind, OutcomeKind::kNotApplied);
   cluster.nodes.Heal();
   cluster.ExpectHealed();
 }

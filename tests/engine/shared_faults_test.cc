@@ -245,7 +245,7 @@ class MemberChanges : public testing::Test {
     return cluster_.host(node)->replica().PendingMemberChange(cluster_.now().mono);
   }
   bool Has(NodeId node, const std::string& key) {
-    const RequestId read = cluster_.Ask(node, RequestKind::kRead, kCarts, EncodeQuery(Get{key}));
+    const RequestId read = cluster_.Ask(node, RequestKind::kRead, kCarts, GetTxn(key));
     cluster_.Run(Seconds(1));
     return cluster_.AnswerTo(read)->outcome.result.bytes().find("value") != std::string::npos;
   }
@@ -256,8 +256,8 @@ class MemberChanges : public testing::Test {
 TEST_F(MemberChanges, AVoterThatIsDownDoesNotBlockARemovalAndKeepsItsWrites) {
   constexpr NodeId kDown{4};
   cluster_.Isolate(kDown);
-  cluster_.Ask(kDown, RequestKind::kWrite, kCarts, EncodeCommand(Put{"down", "value"}));
-  cluster_.Ask(kC, RequestKind::kWrite, kCarts, EncodeCommand(Put{"lost", "value"}));
+  cluster_.Ask(kDown, RequestKind::kWrite, kCarts, PutTxn("down", "value"));
+  cluster_.Ask(kC, RequestKind::kWrite, kCarts, PutTxn("lost", "value"));
   cluster_.Run(Seconds(1));
   cluster_.Crash(kDown);
   cluster_.Crash(kC);
@@ -276,7 +276,7 @@ TEST_F(MemberChanges, AVoterThatIsDownDoesNotBlockARemovalAndKeepsItsWrites) {
 TEST_F(MemberChanges, WritesThatOnlyAVoterThatIsDownHasReportedAreNotWaitedFor) {
   constexpr NodeId kDown{4};
   for (const NodeId node : {kA, kB, NodeId(5)}) cluster_.Cut(kC, node);
-  cluster_.Ask(kC, RequestKind::kWrite, kCarts, EncodeCommand(Put{"lost", "value"}));
+  cluster_.Ask(kC, RequestKind::kWrite, kCarts, PutTxn("lost", "value"));
   cluster_.Settle();
   for (const NodeId node : {kA, kB, NodeId(5)}) cluster_.Link(kDown, node);
   cluster_.Cut(kA, kDown);  // it reports the write, but nothing is pulled from it

@@ -18,14 +18,13 @@ constexpr std::array kNodes = {kA, kB, kC};
 
 class Rebuild : public testing::Test {
  protected:
-  static Options Compacting(ClusterVersion version = kLatestClusterVersion) {
+  static Options Compacting() {
     Options options = Cluster::TestOptions();
     options.snapshot_every = 5;
     options.log_keep = 0;
     options.era.drop_every = 2;
     options.era.collect_every = Milliseconds(200);
     options.snapshot_chunk_bytes = 100;
-    options.max_cluster_version = version;
     return options;
   }
 
@@ -56,8 +55,7 @@ class Rebuild : public testing::Test {
     return cluster_->AnswerTo(id)->outcome;
   }
   void Write(const std::string& key, const std::string& value, NodeId node = kA) {
-    const RequestId id =
-        cluster_->Ask(node, RequestKind::kWrite, group_, EncodeCommand(Put{key, value}));
+    const RequestId id = cluster_->Ask(node, RequestKind::kWrite, group_, PutTxn(key, value));
     EXPECT_EQ(OutcomeOf(id).kind, OutcomeKind::kDone);
     expected_[key] = value;
   }
@@ -79,14 +77,14 @@ class Rebuild : public testing::Test {
       EXPECT_TRUE(cluster_->map(node).bad_key.empty());
       for (const auto& [key, value] : expected_) {
         const Outcome read =
-            OutcomeOf(cluster_->Ask(node, RequestKind::kRead, group_, EncodeQuery(Get{key})));
+            OutcomeOf(cluster_->Ask(node, RequestKind::kRead, group_, GetTxn(key)));
         EXPECT_NE(read.result.bytes().find(value), std::string::npos) << key;
       }
     }
     Write("later", "value");
   }
   // The damaged state is all that a salvage has.
-  void ExpectUnchanged(ReplicaHealth health) {
+  void ExpectUnrepairable() {
     std::map<NodeId, std::pair<MapSpace, FakeMap::Tables>> before;
     for (const NodeId node : kNodes) {
       const MapSpace space = cluster_->host(node)->machine(group_)->space();
@@ -94,7 +92,7 @@ class Rebuild : public testing::Test {
     }
     cluster_->Run(Seconds(10));
     for (const NodeId node : kNodes) {
-      EXPECT_EQ(HealthAt(node), health);
+      EXPECT_EQ(HealthAt(node), ReplicaHealth::kUnrepairable);
       EXPECT_EQ(cluster_->map(node).AllOf(before[node].first), before[node].second);
       EXPECT_FALSE(cluster_->host(node)->stopped());
     }
@@ -125,7 +123,7 @@ TEST_P(RebuildInMode, PeersSupplyTheLostRowsAfterACompaction) {
 TEST_P(RebuildInMode, ARowThatEveryStateHasLostIsReportedAndTheStatesAreKept) {
   Start(Compacting(), GetParam());
   for (const NodeId node : kNodes) Damage(node, "m");
-  ExpectUnchanged(ReplicaHealth::kUnrepairable);
+  ExpectUnrepairable();
 }
 
 // Node A has lost "a" as it is after the writes, and the others have lost "b" as it was before them.
@@ -133,10 +131,8 @@ TEST_P(RebuildInMode, AnEarlierStateReplaysTheWritesToTheRowsThatALaterOneHasLos
   Start(Compacting(), GetParam());
   Damage(kB, "b");
   Damage(kC, "b");
-  const RequestId first =
-      cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Put{"a", "second"}));
-  const RequestId second =
-      cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Put{"b", "second"}));
+  const RequestId first = cluster_->Ask(kA, RequestKind::kWrite, group_, PutTxn("a", "second"));
+  const RequestId second = cluster_->Ask(kA, RequestKind::kWrite, group_, PutTxn("b", "second"));
   cluster_->Settle();
   ASSERT_EQ(cluster_->AnswerTo(first)->outcome.kind, OutcomeKind::kDone);
   ASSERT_EQ(cluster_->AnswerTo(second)->outcome.kind, OutcomeKind::kDone);
@@ -150,7 +146,7 @@ TEST_F(Rebuild, DeleteMarkersSurvive) {
   Start(Compacting());
   OutcomeOf(cluster_->Ask(kA, RequestKind::kLate, group_, EncodeLateEntry(SetFallback{{true}})));
   for (const char* const key : {"1", "2", "3"})
-    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Delete{key})));
+    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, DeleteTxn(key)));
   for (char key = 'a'; key <= 'z'; ++key) Write({key}, "second");
   cluster_->Run(Seconds(5));
   const auto markers = [this](NodeId node) -> auto& {
@@ -233,7 +229,7 @@ TEST_F(Rebuild, AReplayFetchesAnOriginEntryThatItsOwnLogCannotRead) {
     cluster_->log(kA).Damage(group_, seq, logs.own());
   // Node A misses the entry that strips this key, so no other node can merge its rows.
   const auto now_ms = static_cast<std::uint64_t>(cluster_->now().wall.ns / 1'000'000);
-  cluster_->Ask(kB, RequestKind::kWrite, group_, EncodeCommand(Put{"ttl", "v", now_ms + 100}));
+  cluster_->Ask(kB, RequestKind::kWrite, group_, PutTxn("ttl", "v", now_ms + 100));
   cluster_->Run(Seconds(2));
   for (const NodeId node : {kB, kC}) Damage(node, "m");
   cluster_->Boot(kA);
@@ -263,7 +259,7 @@ TEST_F(Rebuild, AReplayPassesSeveralCollections) {
   options.era.collect_every = Milliseconds(200);
   Start(options, Mode::kEventual);
   for (const char* key : {"a", "b", "c"}) {
-    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, EncodeCommand(Delete{key})));
+    OutcomeOf(cluster_->Ask(kA, RequestKind::kWrite, group_, DeleteTxn(key)));
     expected_.erase(key);
     cluster_->Run(Seconds(3));
   }
@@ -397,22 +393,6 @@ TEST_F(Rebuild, AMemberThatIsDownMayStillHaveTheRow) {
   cluster_->Run(Seconds(20));
   for (const NodeId node : {kA, kB}) EXPECT_EQ(HealthAt(node), ReplicaHealth::kLost);
   cluster_->Heal();
-  ExpectRepaired();
-}
-
-TEST_F(Rebuild, BelowVersion5NoRowsAreRequested) {
-  Start(Compacting(kClusterVersion4));
-  Damage(kA, "a");
-  Damage(kB, "m");
-  Damage(kC, "z");
-  ExpectUnchanged(ReplicaHealth::kLost);
-}
-
-TEST_F(Rebuild, BelowVersion5CompleteLogsAreReplayed) {
-  Options options = Cluster::TestOptions();
-  options.max_cluster_version = kClusterVersion4;
-  Start(options);
-  for (const NodeId node : kNodes) Damage(node, "m");
   ExpectRepaired();
 }
 

@@ -1,33 +1,54 @@
 // tests/fuzz/command_fuzz.cc — bytes from clients, and what stands in log entries and session windows.
 //
-// Promises: refused or understood; what is understood comes back as the same value after encoding.
+// Promises: refused or understood; what is understood comes back as the same value after encoding. As a log entry, any
+//   bytes get a valid reply, which a retry repeats, and leave a state that matches its digest.
+#include "absl/strings/escaping.h"
 #include "engine/catalogue.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/owned_txn.h"
+#include "engine/kv/state_machine.h"
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command.h"
 #include "engine/raft/codec.h"
+#include "tests/engine/fake_map.h"
+#include "tests/engine/txn_testing.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace quorate::fuzz {
+namespace {
+
+// Applies the bytes twice in one session. Returns whether they are a command.
+bool ApplyAsEntry(std::string_view bytes) {
+  const auto entry_of = [](std::uint64_t seq, std::string_view command) {
+    return Entry{Term(1), EntryKind::kCommand,
+                 Payload(EncodeEnvelope(SessionId(1), SessionSeq(seq), command))};
+  };
+  static const std::string kFirstRows = OpsTxn({PutOp{"key", "old"}, PutOp{"counter", "7"}});
+  const Entry entries[] = {{Term(1), EntryKind::kOpenSession, Payload("nonce")},
+                           entry_of(1, kFirstRows),
+                           entry_of(2, bytes),
+                           entry_of(2, bytes)};
+  FakeMap map;
+  map.remember = false;
+  StateMachine machine = StateMachine::Open(map, {GroupId(3), Generation(1)}, {}).value();
+  std::vector<ApplyResult> results;
+  REQUIRE(machine.Apply(Index(1), entries, results).ok());
+  REQUIRE(results.at(2).reply == results.at(3).reply);
+  REQUIRE(machine.RecomputeDigest().value() == machine.digest());
+  return DecodeReply(results.at(2).reply.bytes()).value().status != ReplyStatus::kMalformed;
+}
+
+}  // namespace
 
 std::vector<std::string> Examples() {
   const Version version{0, 17, 0};
   std::vector<std::string> examples;
-  const std::vector<Command> commands = {
-      Put{"key", "value"},
-      Put{"key", "value", 1'700'000'000'000},
-      SetExpiry{"key", 1'700'000'000'000},
-      PutIfAbsent{"key", ""},
-      Delete{"key"},
-      CasValue{"key", std::nullopt, "new"},
-      CasValue{"key", "old", "new"},
-      CasVersion{"key", version, "new"},
-      Increment{"counter", -5},
-      Batch{{{"a", std::monostate()}, {"b", version}, {"c", std::string("is")}},
-            {{"a", "1"}, {"b", std::nullopt}}},
-  };
-  for (const Command& command : commands) examples.push_back(EncodeCommand(command));
+  // The commands of release 0.1.0, which old logs hold: each tag, and each form of a condition.
+  for (const char* const hex :
+       {"01036b65790576616c756500", "01036b65790576616c756580d095ffbc31", "02036b65790000",
+        "03036b6579", "04036b657900036e657700", "04036b657901036f6c64036e657700",
+        "05036b6579000200036e657700", "0607636f756e746572fbffffffffffffff",
+        "0703016100016201000000036b657902036f6c6402016101013100016200", "08036b657980d095ffbc31"})
+    examples.push_back(absl::HexStringToBytes(hex));
   TxnBatchWriter batch({1'700'000'000'000, -5});
   batch.Add(Txn{
       .compares = {{.key = "a", .test = TxnCompare::Test::kVersion, .version = version}},
@@ -45,8 +66,6 @@ std::vector<std::string> Examples() {
       with_results.results);
   AppendResult({.status = ReplyStatus::kLeaseFull}, with_results.results);
   examples.push_back(EncodeReply(with_results));
-  examples.push_back(EncodeQuery(Get{"key"}));
-  examples.push_back(EncodeQuery(Range{"a", "z", 10}));
   examples.push_back(EncodeReply(
       {ReplyStatus::kOk,
        Revision(9),
@@ -66,32 +85,24 @@ std::vector<std::string> Examples() {
 }
 
 bool Try(std::string_view bytes) {
-  bool understood = false;
+  bool understood = ApplyAsEntry(bytes);
   if (TxnBatch batch; DecodeTxnBatch(TxnBatchOf(bytes).value_or(""), batch)) {
     for (const Txn& txn : batch.txns) {
       const std::string encoded = EncodeTxn(txn);
       REQUIRE(encoded.size() == EncodedSize(txn));
+      REQUIRE(!Render(txn).empty());
       Txn again;
       REQUIRE(DecodeTxn(encoded, again));
       REQUIRE(EncodeTxn(*OwnedTxn(again)) == encoded);
     }
   }
-  if (const auto command = DecodeCommand(bytes); command.ok()) {
-    understood = true;
-    const auto again = DecodeCommand(EncodeCommand(*command));
-    REQUIRE(again.ok() && *again == *command);
-    REQUIRE(!Render(*command).empty());
-  }
-  if (const auto query = DecodeQuery(bytes); query.ok()) {
-    understood = true;
-    const auto again = DecodeQuery(EncodeQuery(*query));
-    REQUIRE(again.ok() && *again == *query);
-  }
   if (const auto reply = DecodeReply(bytes); reply.ok()) {
     understood = true;
     const auto again = DecodeReply(EncodeReply(*reply));
     REQUIRE(again.ok() && *again == *reply);
-    REQUIRE(!Render(*reply).empty());
+    std::vector<TxnResult> results;
+    if (!DecodeTxnResults(reply->results, results)) results.clear();
+    for (const TxnResult& result : results) REQUIRE(!Render(result).empty());
   }
   if (const auto command = DecodeCatalogueCommand(bytes); command.ok()) {
     understood = true;

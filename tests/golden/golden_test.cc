@@ -188,14 +188,14 @@ class Story {
     }
     if (verb == "write") {  // write NODE KEY VALUE [quorum]
       request.kind = RequestKind::kWrite;
-      request.payload = Payload(EncodeCommand(Put{words.at(2), words.at(3)}));
+      request.payload = Payload(PutTxn(words.at(2), words.at(3)));
       if (words.back() == "quorum") request.copies = kQuorumOfCopies;
     } else if (verb == "delete") {  // delete NODE KEY
       request.kind = RequestKind::kWrite;
-      request.payload = Payload(EncodeCommand(Delete{words.at(2)}));
+      request.payload = Payload(DeleteTxn(words.at(2)));
     } else if (verb == "read") {  // read NODE KEY [quorum]
       request.kind = RequestKind::kRead;
-      request.payload = Payload(EncodeQuery(Get{words.at(2)}));
+      request.payload = Payload(GetTxn(words.at(2)));
       request.read_level = words.back() == "quorum" ? ReadLevel::kQuorum : ReadLevel::kLocal;
     } else {
       return false;
@@ -268,8 +268,9 @@ class Story {
         }
         absl::StrAppend(&out_, NameOf(answer->outcome.kind), " ", NameOf(answer->outcome.refusal),
                         " serial=", answer->outcome.serial.value());
-        const auto reply = DecodeReply(answer->outcome.result.bytes());
-        absl::StrAppend(&out_, reply.ok() ? " " + Render(*reply) : "", "\n");
+        if (DecodeReply(answer->outcome.result.bytes()).ok())
+          absl::StrAppend(&out_, " ", Render(TxnResultOf(answer->outcome.result)));
+        out_ += "\n";
       }
     } else {
       return false;

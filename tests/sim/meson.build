@@ -77,6 +77,7 @@ sim_tests = [
   'lin_scale_test',
   'mirrored_kv_random_test',
   'mirrored_kv_test',
+  'old_commands_test',
   'report_test',
   'client_statistics_test',
   'explore_test',

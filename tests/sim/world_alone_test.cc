@@ -11,6 +11,7 @@
 #include "sim/world/world.h"
 #include "storage/recovery/alone.h"
 #include "tests/cluster/lone_node.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::sim::world_alone_test {
 namespace {
@@ -49,10 +50,10 @@ Remains RemainsOf(std::uint64_t seed) {
   return remains;
 }
 
-ClientRequest Put(GroupId group, std::string key) {
+ClientRequest Put(GroupId group, std::string_view key) {
   ClientRequest put;
   put.group = group;
-  put.payload = Payload(EncodeCommand(quorate::Put{std::move(key), "alone"}));
+  put.payload = Payload(PutTxn(key, "alone"));
   return put;
 }
 

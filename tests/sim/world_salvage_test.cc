@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "engine/kv/v1/command.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/row.h"
 #include "sim/scenario/scenario.h"
@@ -17,6 +16,7 @@
 #include "sim/world/world.h"
 #include "storage/recovery/salvage.h"
 #include "tests/cluster/lone_node.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::sim::world_salvage_test {
 namespace {
@@ -167,7 +167,7 @@ void ExpectServes(const Disk& disk) {
     for (int turn = 0; turn < 2 && group != kSystemGroup; ++turn) {
       ClientRequest request;
       request.group = group;
-      request.payload = Payload(EncodeCommand(quorate::Put{"new", "value"}));
+      request.payload = Payload(PutTxn("new", "value"));
       EXPECT_EQ(node.Ask(request).kind, OutcomeKind::kDone);
       const Mode to = raft.mode().mode == Mode::kStrong ? Mode::kEventual : Mode::kStrong;
       request.kind = RequestKind::kSwitchMode;

@@ -6,10 +6,10 @@
 #include "engine/catalogue.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
-#include "engine/kv/v1/command.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
 #include "storage/recovery/take_back.h"
+#include "tests/engine/txn_testing.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::recovery_test {
@@ -17,10 +17,9 @@ namespace {
 
 constexpr GroupId kG{0};
 
-Entry PutEntry(std::uint64_t term, std::string key, std::string value) {
+Entry PutEntry(std::uint64_t term, std::string_view key, std::string_view value) {
   return Entry{Term(term), EntryKind::kCommand,
-               Payload(EncodeEnvelope(SessionId{}, SessionSeq{},
-                                      EncodeCommand(Put{std::move(key), std::move(value)})))};
+               Payload(EncodeEnvelope(SessionId{}, SessionSeq{}, PutTxn(key, value)))};
 }
 
 // A node's two disks, with three entries in the log of namespace 0.
