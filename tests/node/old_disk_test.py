@@ -94,7 +94,7 @@ class OldDiskTest(ClusterCase):
                 with self.cluster.client(node, name) as client:
                     wait_until(lambda: client.rows() == dict.fromkeys(keys, 'first'), f'node {node} has all keys of {name}')
 
-    def test_an_unfinished_fork_repair_of_the_last_release_stops_its_node_and_can_be_salvaged(self):
+    def test_an_unfinished_fork_repair_of_an_earlier_release_stops_its_node_and_can_be_salvaged(self):
         self.unpack('fork-repair.tar.xz')
         self.cluster.start(NODE, 1, 2)
         with contextlib.suppress(AssertionError):  # it may exit before it listens
@@ -227,7 +227,7 @@ class EventualTest(ClusterCase):
                     wait_until(lambda: client.rows() == self.expected, f'node {node} has all keys')
                 self.assertEqual(client.rows(), self.expected, f'node {node}')
 
-    def expect_convergence(self) -> None:
+    def expect_convergence(self, *accepted_alarms: str) -> None:
         """Also of later writes, and after a switch, which needs every log on every node."""
         self.wait_for_rows()
         for node in self.cluster.ids:
@@ -236,8 +236,8 @@ class EventualTest(ClusterCase):
         with self.cluster.client(1) as client:
             client.switch('carts', 'strong')
         self.wait_for_rows()
-        # These outlast their cause. The last two are about Raft: the first peer that node 3 meets may not have heard it since the copy.
-        lasting = {'old_disk', 'writes_may_be_missing', 'contradicted'}
+        # These outlast their cause. The second is about Raft: the first peer that node 3 meets may not have heard it since the copy.
+        lasting = {'old_disk', 'writes_may_be_missing', *accepted_alarms}
         for node in self.cluster.ids:
             wait_until(lambda: alarms(self.cluster, node) <= lasting, f'the other alarms of node {node} have cleared')
             raised = {event['alarm'] for event in self.cluster.events(node, 'alarm.raised')}
@@ -246,7 +246,7 @@ class EventualTest(ClusterCase):
     def test_a_partitioned_peer_has_the_forgotten_writes_while_the_others_compact(self) -> None:
         self.compact_without_node_2(forgotten_elections=0)
         self.partition()
-        self.expect_convergence()
+        self.expect_convergence('contradicted')  # this is beyond the fault model, and the random terms decide whose log is contradicted
 
     def test_that_peer_also_has_the_latest_term(self) -> None:
         """It then wins the election after the partition, and contradicts what the others have committed."""
