@@ -8,8 +8,18 @@ import socket
 import ssl
 import subprocess
 import sys
+import tarfile
 
 from common import max_cluster_version, request, wait_until
+
+FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
+
+
+def unpack(fixture, directory):
+    """`fixture`: the path of an archive, which may be relative to tests/fixtures."""
+    with tarfile.open(FIXTURES / fixture) as archive:
+        archive.extraction_filter = getattr(tarfile, 'data_filter', None)
+        archive.extractall(directory)
 
 
 class Error(str):
@@ -165,17 +175,23 @@ class Cluster:
         """Runs a subcommand of quorate-node in the cluster's directory."""
         return subprocess.run([program, *words], cwd=self.directory, text=True, capture_output=True, timeout=120, check=False)
 
-    def create(self, program):
+    def init(self, program):
         for node in self.ids:
             done = self.run(program, 'init', *self.arguments(node))
             assert done.returncode == 0, done.stderr
+
+    def create(self, program):
+        self.init(program)
         self.start(program, *self.ids)
 
-    def start(self, program, *nodes):
+    def launch(self, program, node, **overrides):
+        with open(self.directory / f'node{node}.log', 'ab') as log:
+            self.processes[node] = subprocess.Popen([program, 'run', *self.arguments(node, **overrides)], cwd=self.directory, stderr=log)
+
+    def start(self, program, *nodes, **overrides):
         """Returns when each listens on all of its ports. It may not have read its certificates or opened its stores yet."""
         for node in nodes:
-            with open(self.directory / f'node{node}.log', 'ab') as log:
-                self.processes[node] = subprocess.Popen([program, 'run', *self.arguments(node)], cwd=self.directory, stderr=log)
+            self.launch(program, node, **overrides)
         for node in nodes:
             wait_until(lambda: self.answers(node), f'node {node} answers')
 
@@ -192,9 +208,9 @@ class Cluster:
         return True
 
     def wait_for_latest_version(self):
-        """Until each running node is at the highest cluster version that its program supports."""
+        """Until each running node is at the highest cluster version that its program and the cluster's settings allow."""
         for node, process in self.processes.items():
-            line = f'cluster_version:{max_cluster_version(process.args[0])}'
+            line = f'cluster_version:{self.settings.get("max_cluster_version", max_cluster_version(process.args[0]))}'
             with self.client(node) as client:
                 wait_until(lambda: line in client.retry('INFO').decode().splitlines(), f'node {node} shows {line}')
 
