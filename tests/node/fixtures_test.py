@@ -4,13 +4,14 @@
 usage: fixtures_test.py QUORATE QUORATE_NODE QUORATE_SIM [-k COMMIT]
 """
 import contextlib
+import copy
+import itertools
 import json
 import pathlib
 import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 import unittest
 
@@ -20,18 +21,19 @@ import late_outage
 import namespace_state as state
 import old_copy
 from admin_api import health
-from common import max_cluster_version, wait_until
+from common import memory_directory, wait_until
 from grpc_client import GrpcCluster, failure
 from grpc_main import main
+from local_cluster import FIXTURES, unpack
 from namespace_state import ETCD_NAMESPACE, retry
 
 QUORATE, NODE, SIM = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16070
 YEAR_2201_MS = 7_289_654_400_000
 RESTORE_JUMP = 1_000_000_000
 FIRST_LONG_REVISION = 10 ** 14
 BEFORE_VERSION_4 = ('6523790', '16656c2')
+RELEASES = sorted(path.parent for path in FIXTURES.glob('*/scenario.json'))
 
 
 class ArchiveCase(unittest.TestCase):
@@ -40,15 +42,18 @@ class ArchiveCase(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        with tarfile.open(self.archive) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.directory)
+        self.directory = self.make_directory()
+        unpack(self.archive, self.directory)
         expected = json.loads((self.directory / 'expected.json').read_text())
         self.namespaces = expected['namespaces']
         self.restoring = expected.get('restoring', {})
+        self.load = expected.get('load', {})
         self.cluster = self.enterContext(GrpcCluster(self.directory, PORT, expected['nodes'], etcd_namespace=ETCD_NAMESPACE,
                                                      **expected.get('settings', {})))
+        self.is_restored = (self.cluster.data(1) / 'RESTORED').exists()
+
+    def make_directory(self):
+        return pathlib.Path(self.enterContext(memory_directory()))
 
     def on_every_node(self, check, **labels):
         for name, namespace in self.namespaces.items():
@@ -59,12 +64,12 @@ class ArchiveCase(unittest.TestCase):
 
     def holds_rows(self, client, _api, name, namespace):
         rows, expiry_ms = namespace['rows'], namespace['expiry_ms']
-        if namespace['mode'] == 'eventual':
+        if namespace['mode'] != 'strong':
             with contextlib.suppress(AssertionError):  # the assertions below show the difference
                 wait_until(lambda: client.rows() == rows and state.expiry_times(client, rows) == expiry_ms, f'{name} converges')
         self.assertEqual(client.rows(), rows)
         self.assertEqual(state.expiry_times(client, rows), expiry_ms)
-        self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'])
+        self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'].replace('switching', 'eventual'))
         for key in namespace['expired']:
             self.assertIsNone(client.retry('GET', key), key)
         if 'collections' in namespace:
@@ -123,22 +128,8 @@ class ArchiveCase(unittest.TestCase):
 
 class DataCase(ArchiveCase):
     def test_opens(self):
-        is_restored = (self.cluster.data(1) / 'RESTORED').exists()
         self.start()
-        self.finish_restores()
-        self.wait_for_late_writes()
-        if is_restored:  # the revision jumps to the time of this boot, and no earlier one remains
-            self.on_every_node(self.has_restarted_history)
-            del self.namespaces[ETCD_NAMESPACE]['history'], self.namespaces[ETCD_NAMESPACE]['revision']
-        for name, namespace in self.namespaces.items():
-            if namespace['mode'] == 'switching':
-                self.finish_switch(name)
-        self.on_every_node(self.holds_rows)
-        self.on_every_node(self.holds_versions)
-        self.on_every_node(self.holds_revision)
-        self.on_every_node(self.holds_past)
-        self.on_every_node(self.answers_retries)
-        self.on_every_node(self.accepts_tokens)
+        self.check_records()
         self.write_on_top()
         self.on_every_node(self.holds_rows, after='writes')
         self.stop()
@@ -152,12 +143,49 @@ class DataCase(ArchiveCase):
     def start(self):
         self.check_offline()
         self.cluster.start(NODE, *self.cluster.ids)
+        self.wait_for_catalogue()
+        self.cluster.wait_for_latest_version()
+
+    def wait_for_catalogue(self):
         with self.cluster.client(1) as client:
             def names():
                 return {entry[entry.index(b'name') + 1].decode() for entry in client.retry('NS.LIST')}
 
-            wait_until(lambda: names() == {'default', *self.namespaces}, 'the catalogue is replayed')
-        state.wait_for_cluster_version(self.cluster, max_cluster_version(NODE))
+            wait_until(lambda: names() == {'default', *self.namespaces, *self.load}, 'the catalogue is replayed')
+
+    def check_records(self):
+        """Requires: all nodes run, and no client has written to a recorded namespace."""
+        self.wait_for_late_writes()
+        for name, namespace in self.namespaces.items():
+            if namespace['mode'] == 'switching':
+                self.finish_switch(name)
+        self.check_running_nodes()
+
+    def check_running_nodes(self):
+        self.finish_restores()
+        if self.is_restored:  # the revision jumps to the time of this boot, and no earlier one remains
+            self.on_every_node(self.has_restarted_history)
+            del self.namespaces[ETCD_NAMESPACE]['history'], self.namespaces[ETCD_NAMESPACE]['revision']
+            self.is_restored = False
+        for check in (self.holds_rows, self.holds_versions, self.holds_revision, self.holds_past, self.answers_retries,
+                      self.accepts_tokens):
+            self.on_every_node(check, running=sorted(self.cluster.processes))
+        for name, node in itertools.product(self.load, self.cluster.processes):
+            with self.cluster.client(node, name) as client:
+                self.holds_load(client, name, self.cluster.processes)
+
+    def holds_load(self, client, name, writers):
+        """The writes that these nodes have acknowledged before the kill. One more write of each node may have been applied."""
+        def rows(nodes, more):
+            return {(f'node{node}:{number}', str(number)) for node in nodes for number in range(1, counts.get(str(node), 0) + more + 1)}
+
+        counts = self.load[name]
+        wait_until(lambda: client.rows().items() >= rows(writers, 0), f'{name} has the acknowledged writes')
+        self.assertLessEqual(set(client.rows().items()), rows(counts, 1))
+
+    def without_node_3(self):
+        """What nodes 1 and 2 hold until node 3 returns, in the form of `namespaces`."""
+        return self.namespaces
 
     def stop(self):
         for node in self.cluster.ids:
@@ -179,9 +207,13 @@ class DataCase(ArchiveCase):
                 self.assertIn('restoring', client.fields('NS.INFO', name))
                 wait_until(lambda: client('NS.RESTORE', name, 'END', restore) and 'restoring' not in client.fields('NS.INFO', name),
                            f'the restore of {name} ends')
+        self.restoring = {}
 
     def wait_for_late_writes(self):
         """Only some archives have any."""
+
+    def expect_late_writes(self):
+        """Adds them to a record that lacks them."""
 
     def finish_switch(self, name):
         """The interrupted switch completes or is aborted, by itself. If it was aborted, a new one completes."""
@@ -263,6 +295,20 @@ class DataCase(ArchiveCase):
 class LateCase(DataCase):
     """The record is that of nodes 1 and 2. Node 3 still holds the late writes of the outage `owed`."""
 
+    def wait_for_late_writes(self):
+        late_outage.wait_until_decided(self.cluster, ['decided', 'owed'])
+        self.expect_late_writes()
+
+    def expect_late_writes(self):
+        for namespace in map(self.namespaces.get, late_outage.NAMES):
+            del namespace['rows']['owed:removed'], namespace['versions']['owed:removed'], namespace['revision']
+            namespace['rows']['owed:free'] = 'late'
+            namespace['expiry_ms']['owed:free'] = late_outage.EXPIRY_MS
+
+
+class StubCase(LateCase):
+    """Node 3 also has an older value of a key that is a stub on the others."""
+
     def test_opens(self):
         cluster = self.cluster
         self.check_offline()
@@ -279,18 +325,14 @@ class LateCase(DataCase):
             late_outage.wait_for_metric(cluster, node, 'sessions', 'tombstones', 1)
 
         cluster.start(NODE, 3)
-        outages = ['decided', 'owed']
-        late_outage.wait_until_decided(cluster, outages)
-        for name in late_outage.NAMES:
-            self.namespaces[name]['rows'] = late_outage.decided_rows(outages)
-            self.namespaces[name]['expiry_ms']['owed:free'] = late_outage.EXPIRY_MS
+        self.wait_for_late_writes()
         self.on_every_node(self.holds_rows, after='the late writes')
         self.write_on_top()
         self.on_every_node(self.holds_rows, after='writes')
         self.stop()
 
         self.start()
-        late_outage.wait_until_decided(cluster, outages)
+        late_outage.wait_until_decided(cluster, ['decided', 'owed'])
         self.make_strong('sessions')  # the stub has outranked node 3's older value, and the writes from before and after its restore remain
         self.on_every_node(self.holds_rows, after='a restart')
         self.stop()
@@ -308,6 +350,15 @@ class FallbackCase(DataCase):
         late_outage.wait_until_refreshed(self.cluster, ['decided', 'owed'])
         for node in self.cluster.ids:
             self.assertEqual(late_outage.records(self.cluster, node, 'default', 'late'), self.namespaces['default']['late'])
+
+    def without_node_3(self):
+        namespace = copy.deepcopy(self.namespaces['default'])
+        for field, key in itertools.product(('rows', 'expiry_ms'), ('owed:refreshed', 'owed:hot')):
+            namespace[field].pop(key, None)
+        del namespace['expiry_ms']['a:hash']
+        namespace['rows']['a:hash:deleted_later'] = namespace['rows']['a:hash:expiring'].removesuffix('\5keeps\7the TTL')
+        namespace['collections']['a:hash:deleted_later'] = ['hash', ['field', 'value']]
+        return {'default': namespace}
 
     def test_only_node_3_has_the_late_writes(self):
         keys, namespace = ('owed:refreshed', 'owed:hot'), self.namespaces['default']
@@ -334,10 +385,16 @@ class RecoveringCase(DataCase):
 
 
 class BootsCase(DataCase):
+    def without_node_3(self):
+        carts = copy.deepcopy(self.namespaces['carts'])
+        for field in ('rows', 'expiry_ms', 'versions', 'tokens'):
+            carts[field] = {key: value for key, value in carts[field].items() if not key.startswith(('alone', 'last boot'))}
+        carts['rows']['last boot'] = 'majority'
+        return {**self.namespaces, 'carts': carts}
+
     def test_the_unsealed_logs_reach_the_peers_and_a_switch(self):
         self.cluster.start(NODE, 1, 2)
-        rows = self.namespaces['carts']['rows']
-        shared = {key: value for key, value in rows.items() if not key.startswith('alone')} | {'last boot': 'majority'}
+        shared = self.without_node_3()['carts']['rows']
         with self.cluster.client(2, 'carts') as client:
             wait_until(lambda: client.rows() == shared, 'node 2 has all but the writes of the last boots')
         self.cluster.start(NODE, 3)
@@ -370,7 +427,7 @@ class BackupCase(ArchiveCase):
     def test_restores(self):
         self.assertCountEqual([space['name'] for space in self.quorate('backup', '--verify', 'backup.bin')['namespaces']], self.namespaces)
         self.cluster.create(NODE)
-        state.wait_for_cluster_version(self.cluster, max_cluster_version(NODE))
+        self.cluster.wait_for_latest_version()
         self.quorate('restore', 'backup.bin', '--at', self.cluster.place(1))
         self.on_every_node(self.holds_rows)
         self.on_every_node(self.has_restarted_history)
@@ -444,19 +501,24 @@ class CorpusCase(ResolvedCase):
         self.assertIn('exited with code 3: counted twice', self.simulate('replay', self.release / 'programs.json', codes=(1,)))
 
 
+def archives(release):
+    """The name of each one's test class, its base class and its path. The tests of repairs open the others."""
+    cases = {'backup': BackupCase, 'snapshot': BackupCase, 'late': StubCase, 'version6': LateCase, 'fallback': FallbackCase,
+             'recovering': RecoveringCase, 'boots': BootsCase}
+    for archive in sorted(release.glob('*.tar.xz')):
+        if (name := archive.name.removesuffix('.tar.xz')) not in ('fork', 'one_diverged', 'all_diverged'):
+            yield f'{release.name}_{name}', cases.get(name, DataCase), archive
+
+
 def load_tests(loader, _tests, _pattern):
     """One test class for each archive of each release, and one for its simulator files, with names such as `16656c2_killed`."""
     cases = []
-    for release in sorted(path.parent for path in FIXTURES.glob('*/scenario.json')):
+    for release in RELEASES:
         simulator_case = {'6523790': SimulatorCase, '16656c2': ResolvedCase}.get(release.name, CorpusCase)
         cases.append(type(f'{release.name}_simulator', (simulator_case,), {'release': release}))
         if release.name not in BEFORE_VERSION_4:
             cases.append(type(f'{release.name}_mirror', (MirrorCase,), {'archive': release / 'killed.tar.xz'}))
-        for archive in sorted(release.glob('*.tar.xz')):
-            name = archive.name.removesuffix('.tar.xz')
-            case = {'backup': BackupCase, 'snapshot': BackupCase, 'late': LateCase, 'fallback': FallbackCase,
-                    'recovering': RecoveringCase, 'boots': BootsCase}.get(name, DataCase)
-            cases.append(type(f'{release.name}_{name}', (case,), {'archive': archive}))
+        cases += [type(name, (case,), {'archive': archive}) for name, case, archive in archives(release)]
     suite = unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
     assert suite.countTestCases() > 0, 'no fixture matches'
     return suite

@@ -179,6 +179,7 @@ grpc_python = find_program('/usr/bin/python3', 'python3')
 grpc_tests = {
   'absent_member_test': [quorate, quorate_node],
   'client_memory_test': [quorate_node],
+  'cluster_version_test': [quorate_node],
   'etcd_limits_test': [quorate_node],
   'etcd_size_test': [quorate_node],
   'grpc_access_test': [quorate_node],
@@ -213,6 +214,13 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
 endforeach
 # It is long and mostly waits, so it starts first.
 test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 900, 'priority': 1})
+
+# The gate runs a sample that changes with the commit, and the full tier every case.
+first_boots = [grpc_python.full_path(), files('first_boot_test.py'), quorate, quorate_node, quorate_sim]
+test('first_boot_sample_test', isolated, args: [first_boots, '--sample', '6'], kwargs: real_nodes + {'suite': 'node-case'})
+foreach kind : ['majority', 'first_write', 'after_the_start', 'first_election', 'full_disk', 'alone', 'salvage']
+  test(f'first_boot_test_@kind@', isolated, args: [first_boots, '-k', '*.test_*' + kind], kwargs: real_nodes + {'suite': ['node', 'node-long'], 'timeout': 1800})
+endforeach
 
 # The gate runs a sample that changes with the commit, and `tools/dev test --full disk-faults` every case.
 sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk, '--cli', quorate]
