@@ -110,7 +110,7 @@ class GrpcCluster(Cluster):
 
     def arguments(self, node, **overrides):
         addresses = {member: self.grpc_place(member) for member in self.ids}
-        return super().arguments(node, **{'grpc_listen': addresses[node], 'grpc_addresses': addresses, **overrides})
+        return super().arguments(node, **{'grpc_listen': self.grpc_place(node), 'grpc_addresses': addresses, **overrides})
 
     def api(self, node, **options):
         return Api(self.grpc_place(node), **options)

@@ -1,4 +1,4 @@
-"""The load of upgrade_test.py that needs cluster version 3: TTL refreshes, a history, watches, leases and shared caches."""
+"""Part of the load of upgrade_test.py: TTL refreshes, a history, watches, leases and shared caches."""
 import itertools
 import threading
 import time
@@ -114,9 +114,8 @@ class Historian(Worker):
 class Leaser(Worker):
     """Attaches a key to a new lease and renews that at another node. Then it revokes the lease, or waits until it expires."""
 
-    def __init__(self, cluster, version):
+    def __init__(self, cluster):
         super().__init__(cluster)
-        self.condition = {'if_version': {}} if version >= 4 else {}  # only if the key is absent
         self.expired = 0
 
     def step(self, number, node, other_node):
@@ -131,7 +130,7 @@ class Leaser(Worker):
             renewed = time.monotonic()
             lease = call(api.kv.GrantLease, ttl_ms=LEASE_MS).id
             try:
-                assert call(api.kv.Put, key=key, value=b'value', lease=lease, **self.condition).written, key
+                assert call(api.kv.Put, key=key, value=b'value', lease=lease, if_version={}).written, key
                 time.sleep(LEASE_MS / 4000)
                 sent = time.monotonic()
                 call(other.kv.RenewLease, id=lease)
@@ -194,10 +193,10 @@ class EtcdWatcher(Watcher):
         assert not response.canceled, response
 
 
-class Version3Load:
+class FeatureLoad:
     """The caller starts and ends the `workers`. It needs an eventual namespace `carts`."""
 
-    def __init__(self, test, cluster, version):
+    def __init__(self, test, cluster):
         self.test = test
         self.cluster = cluster
         self.rounds = itertools.count()
@@ -213,7 +212,7 @@ class Version3Load:
             wait_until(lambda: failure(api.etcd_leases.LeaseGrant, ID=LONG_LEASE, TTL=LONG_LEASE_S)[0] in ('OK', 'FAILED_PRECONDITION'),
                        'the lease exists')
             revision = retry(api.etcd.Put, key=b'long lease', value=b'value', lease=LONG_LEASE).header.revision
-        self.refresher, self.historian, self.leaser = Refresher(cluster), Historian(cluster), Leaser(cluster, version)
+        self.refresher, self.historian, self.leaser = Refresher(cluster), Historian(cluster), Leaser(cluster)
         self.watchers = [TokenWatcher(cluster, revision), EtcdWatcher(cluster, revision)]
         self.workers = [self.refresher, self.historian, self.leaser, *self.watchers]
 

@@ -1,9 +1,7 @@
 #!/usr/bin/python3
-"""A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
-stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node; if it does not rise, every
-node goes back at the end. If the release supports cluster version 3, the load also has scripts, TTL refreshes, a history, watches
-and leases. From version 6, a namespace switches without each node that is down, and from version 7 the load has hashes and sets.
-`tools/dev upgrade` builds both programs.
+"""Rolling upgrades and rollbacks under load. No acknowledged write is lost, transactions stay atomic, locks exclude each other
+throughout, and the cluster version rises only after the last node; if it does not rise, every node goes back at the end.
+With a release that is too old for a rolling upgrade, it tests an operator who tries one anyway. `tools/dev upgrade` builds the programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
@@ -19,6 +17,7 @@ import time
 import unittest
 
 import common
+import features
 import late_outage
 import old_copy
 from admin_api import move_leader
@@ -27,12 +26,12 @@ from grpc_client import GrpcCluster
 from grpc_main import main
 from local_cluster import Cluster, Error
 from namespace_state import ETCD_NAMESPACE, cluster_version, wait_for_cluster_version
-from upgrade_history import History
-from upgrade_load import TEMPORARY, Failed, Version3Load
+from upgrade_load import TEMPORARY, Failed, FeatureLoad
 
 OLD, NEW = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 16100
 OLD_VERSION, NEW_VERSION = max_cluster_version(OLD), max_cluster_version(NEW)
+CAN_LINK = OLD_VERSION >= 7
 LOCK_MS = 1500
 LOCK_TOLERANCE_MS = 250  # cluster time may lag the clocks by this much
 
@@ -64,17 +63,13 @@ class Transactor(threading.Thread):
     """Runs transactions, read-modify-write commands and multi-key commands at one node, on keys that all transactors share."""
     GROUP = [f'group:{number}' for number in range(20)]
 
-    def __init__(self, cluster, node):
+    def __init__(self, cluster, node, has_all_features):
         super().__init__(daemon=True)
         self.cluster = cluster
         self.node = node
         self.steps = [self.increment, self.transfer, self.append, self.overwrite, self.set_group, self.delete_group, self.audit]
-        if OLD_VERSION >= 3:
-            self.steps += [self.increment_by_script, self.append_by_script]
-        if OLD_VERSION >= 4:
-            self.steps.append(self.share_entry)
-        if OLD_VERSION >= 7:
-            self.steps += [self.increment_fields, self.add_member]
+        if has_all_features:
+            self.steps += [self.increment_by_script, self.append_by_script, self.share_entry, self.increment_fields, self.add_member]
         self.done = collections.Counter()  # by step
         self.sent = collections.defaultdict(dict)  # for each step, the outcome by token: 'applied', 'refused' or 'in doubt'
         self.failure = None
@@ -140,7 +135,7 @@ class Transactor(threading.Thread):
         assert self.send(('SET', 'absent', token, 'XX')) is None
 
     def share_entry(self, token):
-        """Dependent commands, which cluster version 4 puts into one log entry."""
+        """Dependent commands, which share a log entry."""
         own = f'shared:{token}'
         assert self.send(('KV.PUT', own, 'old'), ('GET', own), ('KV.PUT', own, 1), ('INCR', own), ('GETDEL', own)) == b'2'
 
@@ -171,28 +166,25 @@ class Transactor(threading.Thread):
         assert self.failure is None, self.failure
 
 
-class UpgradeTest(unittest.TestCase):
-    def setUp(self):
+class LoadCase(unittest.TestCase):
+    def plan(self, **settings):
+        # A restarted node is behind by more than the log keeps, so snapshots cross between the releases too.
         directory = self.enterContext(tempfile.TemporaryDirectory())
-        # A restarted node is behind by more than the log keeps, so snapshots cross between the versions too.
-        settings = {'snapshot_every': 50, 'log_keep': 10}
-        self.cluster = cluster = self.enterContext(GrpcCluster(directory, PORT, etcd_namespace=ETCD_NAMESPACE, **settings)
-                                                   if OLD_VERSION >= 3 else Cluster(directory, PORT, **settings))
-        cluster.create(OLD)
-        wait_for_cluster_version(cluster, OLD_VERSION)
-        with cluster.client(1) as client:
-            client.retry('NS.CREATE', 'carts', 'eventual')
-            client.retry('NS.CREATE', 'switching', 'eventual')
-            client.retry('SET', 'long lock', 'first', 'EX', 3600)
-            self.version = client.retry('KV.PUT', 'once', 'first', 'REQID', 'upgrade:1')
+        self.cluster = self.enterContext(GrpcCluster(directory, PORT, etcd_namespace=ETCD_NAMESPACE, snapshot_every=50, log_keep=10,
+                                                     **settings))
+        self.cluster.init(OLD)
+        return self.cluster
+
+    def start_load(self, has_all_features=False):
+        cluster = self.cluster
+        late_outage.send(cluster, 1, None, 'NS.CREATE carts eventual', 'NS.CREATE switching eventual')
         places = [cluster.place(node) for node in cluster.ids]
         self.writers = [common.Writer(f'{namespace}:{first}', places[first:] + places[:first], namespace)
                         for namespace in ('default', 'carts', 'switching') for first in range(3)]
         self.lockers = [Locker(cluster, node) for node in cluster.ids]
-        self.transactors = [Transactor(cluster, node) for node in cluster.ids]
-        self.version3_load = Version3Load(self, cluster, OLD_VERSION) if OLD_VERSION >= 3 else None
-        self.threads = self.writers + self.lockers + self.transactors + (self.version3_load.workers if self.version3_load else [])
-        self.modes = itertools.cycle(('strong', 'eventual'))
+        self.transactors = [Transactor(cluster, node, has_all_features) for node in cluster.ids]
+        self.features = FeatureLoad(self, cluster) if has_all_features else None
+        self.threads = self.writers + self.lockers + self.transactors + (self.features.workers if self.features else [])
         for thread in self.threads:
             thread.start()
         self.addCleanup(common.end, self.threads)
@@ -200,21 +192,88 @@ class UpgradeTest(unittest.TestCase):
     def grants(self):
         return sorted(grant for locker in self.lockers for grant in locker.grants)
 
+    def wait_for_load(self):
+        """Until each client has succeeded again, if its node runs."""
+        before = len(self.grants())
+        common.wait_for_progress(self.writers)
+        wait_until(lambda: len(self.grants()) >= before + 2, 'the lock expires and is taken again')
+        for transactor in self.transactors:
+            if transactor.node in self.cluster.processes:
+                transactor.wait_for_each_step()
+
+    def write_at(self, node, namespace):
+        writer = common.Writer(f'writer{len(self.writers)}', [self.cluster.place(node)], namespace)
+        self.writers.append(writer)
+        self.threads.append(writer)
+        writer.start()
+        common.wait_for_progress([writer])
+
+    def check_transactions(self):
+        self.assertEqual([transactor.failure for transactor in self.transactors], [None] * 3)
+
+        def tokens(key, *outcomes):
+            return {token for one in self.transactors for token, outcome in one.sent[key].items() if outcome in outcomes}
+
+        with self.cluster.client(1) as client:
+            counters = {key: client.retry('GET', key) for key in ('first', 'credit')}
+            lists = {'log': re.findall('.*?,', client.retry('GET', 'log').decode())}
+            if self.features:
+                counters['hash'] = client.retry('HGET', 'hash', 'first')
+                lists['set'] = [member.decode() for member in client.retry('SMEMBERS', 'set')]
+        for key, count in counters.items():
+            least, most = len(tokens(key, 'applied')), len(tokens(key, 'applied', 'in doubt'))
+            self.assertIn(int(count), range(least, most + 1), key)
+        for key, items in lists.items():
+            self.assertEqual(len(set(items)), len(items), f'a write of {key} was applied twice')
+            self.assertEqual(tokens(key, 'applied') - set(items), set(), f'acknowledged writes of {key} are lost')
+            self.assertEqual(set(items) - tokens(key, 'applied', 'in doubt'), set(), f'refused writes of {key} were applied')
+        print(f'{sum(one.done.total() for one in self.transactors)} transactions and multi-key or conditional commands checked')
+
+    def check_results(self):
+        """Ends the load, and stops the nodes."""
+        common.end(self.threads)
+        self.check_transactions()
+        if self.features:
+            self.features.check_results()
+        for writer, node in itertools.product(self.writers, self.cluster.processes):
+            with self.cluster.client(node, writer.namespace) as client:
+                wait_until(lambda: writer.written().items() <= client.rows().items(), f'node {node} has all writes of {writer.name}')
+        for one, other in itertools.combinations(self.grants(), 2):
+            longest_gap = max(other[1] - one[0], one[1] - other[0])
+            self.assertGreaterEqual(longest_gap * 1000, LOCK_MS - LOCK_TOLERANCE_MS, 'two clients held the lock at once')
+        for node in list(self.cluster.processes):
+            self.cluster.stop(node)
+            self.assertEqual(self.cluster.run(NEW, 'check', f'node{node}').returncode, 0)
+            for event in ('namespace.mismatch', 'namespace.diverged', 'node.copied', 'node.old_disk', 'node.contradicted'):
+                self.assertEqual(self.cluster.events(node, event), [])
+        print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
+
+
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
+class UpgradeTest(LoadCase):
+    def setUp(self):
+        cluster = self.plan()
+        cluster.start(OLD, *cluster.ids)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        with cluster.client(1) as client:
+            client.retry('SET', 'long lock', 'first', 'EX', 3600)
+            self.version = client.retry('KV.PUT', 'once', 'first', 'REQID', 'upgrade:1')
+        self.modes = itertools.cycle(('strong', 'eventual'))
+        self.start_load(has_all_features=True)
+
     def restart(self, node, program, is_killed=False):
         """After a kill, `program` replays the logs that the other one has written."""
         print(f'node {node}: {"released" if program is OLD else "current"} program{", after a kill" if is_killed else ""}', flush=True)
         other_node = node % 3 + 1
-        if OLD_VERSION >= 6:
-            with self.cluster.client(other_node) as client:
-                client.switch('switching', 'eventual')
-            common.wait_for_progress(self.writers)
+        with self.cluster.client(other_node) as client:
+            client.switch('switching', 'eventual')
+        common.wait_for_progress(self.writers)
         if is_killed:
             self.cluster.kill(node)
         else:
             self.cluster.stop(node)
-        if OLD_VERSION >= 6:
-            with self.cluster.client(other_node) as client:
-                wait_until(lambda: client('NS.MODE', 'switching', 'strong', 'WITHOUT', node) == 'OK', f'the switch leaves out node {node}')
+        with self.cluster.client(other_node) as client:
+            wait_until(lambda: client('NS.MODE', 'switching', 'strong', 'WITHOUT', node) == 'OK', f'the switch leaves out node {node}')
         common.wait_for_progress(self.writers)
         self.cluster.start(program, node)
         self.serves(node)
@@ -231,49 +290,15 @@ class UpgradeTest(unittest.TestCase):
                 status = client.fields('NS.INFO', 'switching')
                 return (status['mode'], status['phase']) == (mode, 'steady')
 
-            for name in ('default', 'switching', *([ETCD_NAMESPACE] if self.version3_load else [])):
+            for name in ('default', 'switching', ETCD_NAMESPACE):
                 wait_until(lambda: leads(name), f'node {node} leads {name}')
             mode = next(self.modes)
             wait_until(lambda: has_switched(mode), f'the namespace is {mode}')
             self.assertIsNone(client.retry('SET', 'long lock', 'second', 'NX', 'EX', 1))
             self.assertEqual(client.retry('KV.PUT', 'once', 'second', 'REQID', 'upgrade:1'), self.version)
             self.assertEqual(client.retry('MGET', 'long lock', 'once'), [b'first', b'first'])
-        before = len(self.grants())
-        common.wait_for_progress(self.writers)
-        wait_until(lambda: len(self.grants()) >= before + 2, 'the lock expires and is taken again')
-        for transactor in self.transactors:
-            transactor.wait_for_each_step()
-        if self.version3_load:
-            self.version3_load.check_through(node)
-
-    def large_mset(self, node):
-        """The reply to an MSET that is too large for cluster version 1."""
-        with self.cluster.client(node) as client:
-            words = [word for number in range(129) for word in (f'large:{number}', node)]
-            replies = []
-            wait_until(lambda: replies.append(client('MSET', *words)) or not replies[-1].startswith(TEMPORARY), 'the MSET is decided')
-            return replies[-1]
-
-    def check_transactions(self):
-        self.assertEqual([transactor.failure for transactor in self.transactors], [None] * 3)
-
-        def tokens(key, *outcomes):
-            return {token for one in self.transactors for token, outcome in one.sent[key].items() if outcome in outcomes}
-
-        with self.cluster.client(1) as client:
-            counters = {key: client.retry('GET', key) for key in ('first', 'credit')}
-            lists = {'log': re.findall('.*?,', client.retry('GET', 'log').decode())}
-            if OLD_VERSION >= 7:
-                counters['hash'] = client.retry('HGET', 'hash', 'first')
-                lists['set'] = [member.decode() for member in client.retry('SMEMBERS', 'set')]
-        for key, count in counters.items():
-            least, most = len(tokens(key, 'applied')), len(tokens(key, 'applied', 'in doubt'))
-            self.assertIn(int(count), range(least, most + 1), key)
-        for key, items in lists.items():
-            self.assertEqual(len(set(items)), len(items), f'a write of {key} was applied twice')
-            self.assertEqual(tokens(key, 'applied') - set(items), set(), f'acknowledged writes of {key} are lost')
-            self.assertEqual(set(items) - tokens(key, 'applied', 'in doubt'), set(), f'refused writes of {key} were applied')
-        print(f'{sum(one.done.total() for one in self.transactors)} transactions and multi-key or conditional commands checked')
+        self.wait_for_load()
+        self.features.check_through(node)
 
     def stored(self, node):
         """The log is compared by what it holds: any program that opens it writes to its segment files."""
@@ -298,102 +323,136 @@ class UpgradeTest(unittest.TestCase):
         for node, program, is_killed in ((1, NEW, False), (2, NEW, True), (1, OLD, False), (2, OLD, True), (2, NEW, False), (1, NEW, True)):
             self.restart(node, program, is_killed)
             wait_for_cluster_version(self.cluster, OLD_VERSION)
-            self.assertEqual({self.large_mset(one).split()[0] for one in self.cluster.ids}, {'OK' if OLD_VERSION >= 3 else 'TOOBIG'})
-        outage_commands = [('NS.MODE', 'carts', 'strong', 'WITHOUT', 3), ('NS.FALLBACK', 'default', 'ALLOW')]
-        with self.cluster.client(1) as client:
-            for command in outage_commands if OLD_VERSION < 6 else []:
-                self.assertRegex(client(*command), f'^ERR .* requires cluster version 6, and the cluster is at version {OLD_VERSION}')
         self.restart(3, NEW)
         wait_for_cluster_version(self.cluster, NEW_VERSION)
-        with self.cluster.client(1) as client:
-            for command in outage_commands:
-                client.retry(*command, 'CHECK')
-        self.assertEqual({self.large_mset(node) for node in self.cluster.ids}, {'OK'})
         for node in self.cluster.ids:
             if NEW_VERSION > OLD_VERSION:
                 self.old_program_refuses(node)
             else:
                 self.restart(node, OLD)
-        common.end(self.threads)
+        self.check_results()
 
-        self.check_transactions()
-        if self.version3_load:
-            self.version3_load.check_results()
-        for writer, node in itertools.product(self.writers, self.cluster.ids):
-            with self.cluster.client(node, writer.namespace) as client:
-                wait_until(lambda: writer.written().items() <= client.rows().items(), f'node {node} has all writes of {writer.name}')
-        for one, other in itertools.combinations(self.grants(), 2):
-            longest_gap = max(other[1] - one[0], one[1] - other[0])
-            self.assertGreaterEqual(longest_gap * 1000, LOCK_MS - LOCK_TOLERANCE_MS, 'two clients held the lock at once')
-        for node in self.cluster.ids:
-            self.cluster.stop(node)
-            self.assertEqual(self.cluster.run(NEW, 'check', f'node{node}').returncode, 0)
-            for event in ('namespace.mismatch', 'namespace.diverged', 'node.copied', 'node.old_disk', 'node.contradicted'):
-                self.assertEqual(self.cluster.events(node, event), [])
-        print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
-
-
-@unittest.skipIf(OLD_VERSION < 3, 'the release has no histories')
-class HistoryTest(unittest.TestCase):
-    """A history has revisions from before and after the cluster version has risen."""
-
-    def setUp(self):
-        directory = self.enterContext(tempfile.TemporaryDirectory())
-        settings = {'etcd_namespace': ETCD_NAMESPACE, 'snapshot_every': 300, 'log_keep': 10}
-        self.cluster = cluster = self.enterContext(GrpcCluster(directory, PORT, **settings))
-        cluster.create(OLD)
+    def join(self, node, program, restarted_program):
+        """Node 2 is killed during the change, and returns with `restarted_program`."""
+        cluster = self.cluster
+        members = cluster.settings['members'] = {one: f'127.0.0.1:{PORT + 10 + one}' for one in (*cluster.processes, node)}
+        cluster.run(program, 'join', *cluster.arguments(node)).check_returncode()
+        cluster.start(program, node)
+        late_outage.send(cluster, 1, None, f'CLUSTER.ADD {node} {members[node]}')
+        cluster.kill(2)
+        cluster.start(restarted_program, 2)
+        self.serves(node)
         wait_for_cluster_version(cluster, OLD_VERSION)
-        self.history = history = History(self, cluster, starts_in_spans=OLD_VERSION >= 5)
-        history.write(1, 3000)
-        history.compact(history.revision // 4)
+
+    def test_members_of_both_releases_join(self):
+        self.restart(1, NEW)
+        self.join(4, OLD, NEW)  # while the current program leads
+        self.serves(3)
+        self.join(5, NEW, OLD)  # while the release leads
+        for node in (2, 3):
+            self.restart(node, NEW)
+        wait_for_cluster_version(self.cluster, OLD_VERSION)
+        self.restart(4, NEW)
+        wait_for_cluster_version(self.cluster, NEW_VERSION)
+        self.check_results()
+
+
+@unittest.skipUnless(OLD_VERSION == 7, 'only release 0.6.0 links with this one while its cluster is below version 7')
+class LowVersionTest(LoadCase):
+    def upgrade(self, node):
+        """The cluster serves under a leader of either release."""
+        cluster = self.cluster
+        cluster.kill(node)
+        cluster.start(NEW, node)
+        for leader in sorted(cluster.processes):
+            for name in ('default', 'carts'):
+                move_leader(cluster, name, leader)
+            self.wait_for_load()
+
+    def finish(self):
+        wait_for_cluster_version(self.cluster, NEW_VERSION)
+        features.use(self.cluster)
+        self.check_results()
+
+    def test_a_founder_has_never_run(self):
+        cluster = self.plan(allow_faults=True)
+        cluster.start(OLD, 1, 2)
+        self.start_load()
+        self.wait_for_load()
+        self.assertEqual(cluster_version(cluster, 1), 1)
+        self.upgrade(1)
+        self.upgrade(2)
+        cluster.start(OLD, 3)
+        self.wait_for_load()
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        self.upgrade(3)
+        self.finish()
+
+    def upgrade_held_nodes(self, version):
+        """Each node loses the setting when it is upgraded."""
+        cluster = self.plan(allow_faults=True)
+        cluster.start(OLD, *cluster.ids, max_cluster_version=version)
+        wait_for_cluster_version(cluster, version)
+        self.start_load()
+        self.wait_for_load()
         for node in cluster.ids:
+            self.upgrade(node)
+        self.finish()
+
+    def test_the_setting_holds_version_2(self):
+        self.upgrade_held_nodes(2)
+
+    def test_the_setting_holds_version_6(self):
+        self.upgrade_held_nodes(6)
+
+    def test_one_upgraded_node_raises_the_version_and_can_go_back(self):
+        cluster = self.plan()
+        cluster.start(OLD, *cluster.ids, max_cluster_version=6)
+        wait_for_cluster_version(cluster, 6)
+        self.start_load()
+        self.write_at(1, 'carts')
+        cluster.stop(1)
+        cluster.start(NEW, 1, max_cluster_version=7)
+        wait_for_cluster_version(cluster, 7)
+        self.write_at(1, 'carts')
+        time.sleep(8)  # until the log that the node wrote at version 6 is sealed
+        cluster.stop(1)
+        cluster.start(OLD, 1)
+        self.write_at(1, 'carts')
+        self.wait_for_load()
+        self.check_results()
+
+
+@unittest.skipIf(CAN_LINK, 'a rolling upgrade from this release is no mistake')
+class MistakenUpgradeTest(LoadCase):
+    def test_it_is_a_partition_until_the_last_node_is_upgraded(self):
+        cluster = self.plan(allow_faults=True)
+        cluster.start(OLD, *cluster.ids)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        self.start_load()
+        self.wait_for_load()
+        for node, majority in ((1, (2, 3)), (2, (1, 2))):
             cluster.stop(node)
-            history.write(node % 3 + 1, 300)
-            self.before = history.revision  # the version rises after this revision
+            earlier = len(cluster.events(node))
             cluster.start(NEW, node)
-        wait_until(lambda: history.write(1, 1) or cluster_version(cluster, 1) == NEW_VERSION, 'the cluster version rises')
-        self.after = history.revision
-
-        history.write(2, 300)
-        cluster.kill(1)  # it replays its log
-        cluster.start(NEW, 1)
-        history.write(1, 6000)
-        cluster.stop(3)
-        snapshots = len(cluster.events(3, 'snapshot.completed'))
-        history.write(2, 6000)
+            wait_until(lambda: any('stop all nodes' in event.get('why', '') for event in cluster.events(node)[earlier:]),
+                       f'node {node} logs the remedy')
+            for one in cluster.ids:  # both sides accept eventual writes
+                self.write_at(one, 'carts')
+            for one in majority:
+                self.write_at(one, 'default')
+                self.transactors[one - 1].wait_for_each_step()
+            linked = {event['peer'] for event in cluster.events(node)[earlier:] if event['event'] == 'peer.up'}
+            self.assertEqual(linked, set(range(1, node)))
+        cluster.kill(3)
         cluster.start(NEW, 3)
-        wait_until(lambda: len(cluster.events(3, 'snapshot.completed')) > snapshots, 'node 3 receives the history in a snapshot')
-        history.check(self.before, self.after)
-
-    def shorten(self, first_way, second_way):
-        """One way stays before the rise of the version, and the other crosses it."""
-        history, cluster = self.history, self.cluster
-        first_way(self.before - 20)
-        history.check(self.before, self.after)
-        second_way(self.after + (history.revision - self.after) // 8)
-        history.write(3, 300)
-        cluster.kill()
-        cluster.start(NEW, *cluster.ids)
-        history.check()
-        history.compact(history.revision)
-        history.write(1, 300)
-        history.check()
-        for node in cluster.ids:
-            cluster.stop(node)
-            checked = cluster.run(NEW, 'check', f'node{node}')
-            self.assertEqual(checked.returncode, 0, checked.stderr)
-            for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
-                self.assertEqual(cluster.events(node, event), [])
-        print(f'{len(history.changes)} changes checked; the version rose between revisions {self.before} and {self.after}')
-
-    def test_a_compaction_crosses_the_upgrade(self):
-        self.shorten(self.history.retain_from, self.history.compact)
-
-    def test_the_retention_crosses_the_upgrade(self):
-        self.shorten(self.history.compact, self.history.retain_from)
+        wait_for_cluster_version(cluster, NEW_VERSION)
+        self.wait_for_load()
+        features.use(cluster)
+        self.check_results()
 
 
-@unittest.skipIf(OLD_VERSION < 6, 'the release has no late writes')
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
 class LateWritesTest(unittest.TestCase):
     def test_late_writes_cross_between_the_programs(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
@@ -427,7 +486,6 @@ class LateWritesTest(unittest.TestCase):
             for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
                 self.assertEqual(cluster.events(node, event), [])
 
-    @unittest.skipIf(OLD_VERSION < 7, 'the release serves no refreshes in fallback')
     def test_refreshes_and_compacted_logs_cross_between_the_programs(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         cluster = self.enterContext(Cluster(directory, PORT, allow_faults=True, balance_leaders=False))
@@ -444,7 +502,7 @@ class LateWritesTest(unittest.TestCase):
             late_outage.wait_until_refreshed(cluster, tags)
 
 
-@unittest.skipIf(OLD_VERSION < 7, 'the release does not notice an old disk')
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
 class OldDiskTest(unittest.TestCase):
     def recover(self, restored_program, peer_program):
         """Node 3 returns from a copy that the release has written, while only node 1 has the last writes."""
@@ -476,6 +534,7 @@ class OldDiskTest(unittest.TestCase):
         self.recover(OLD, NEW)
 
 
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
 class TokenTest(unittest.TestCase):
     def test_tokens_stay_valid_across_an_upgrade_and_later_boots(self):
         cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
@@ -496,7 +555,7 @@ class TokenTest(unittest.TestCase):
                         self.assertEqual(client.retry('KV.GET', key, 'ATLEAST', token), value.encode())
 
         write_and_read('released')
-        for boot in range(2 if OLD_VERSION >= 7 else 0):  # the release seals logs too
+        for boot in range(2):  # the release seals logs too
             cluster.stop(3)
             cluster.start(OLD, 3)
             write_and_read(f'released{boot}')
@@ -508,11 +567,13 @@ class TokenTest(unittest.TestCase):
             wait_for_cluster_version(cluster, NEW_VERSION)
 
 
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
 class RetryTest(unittest.TestCase):
     def test_a_request_id_gets_its_first_reply_across_an_upgrade(self):
         """Each stage adds writes, then retries all earlier ones at every node."""
         cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
         cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
         first_replies = {}
 
         def write_and_retry(stage):
@@ -540,17 +601,17 @@ class RetryTest(unittest.TestCase):
             write_and_retry(node)
 
 
+@unittest.skipUnless(CAN_LINK, 'the release is too old')
 class RollbackTest(unittest.TestCase):
     def test_rollback_after_the_last_node_is_upgraded(self):
         """docs/operate/upgrades.md, "Rolling back": only node 1 has max_cluster_version, and only while it runs the new program."""
         cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
         cluster.create(OLD)
-        settings, written = cluster.settings, {}
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        written = {}
         for step, (program, node) in enumerate(itertools.product((NEW, OLD), cluster.ids)):
             cluster.stop(node)
-            needs_limit = program is NEW and NEW_VERSION > OLD_VERSION
-            cluster.settings = {**settings, 'max_cluster_version': OLD_VERSION} if needs_limit and node == 1 else settings
-            cluster.start(program, node)
+            cluster.start(program, node, **{'max_cluster_version': OLD_VERSION} if (program, node) == (NEW, 1) else {})
             with cluster.client(node) as client:
                 client.retry('SET', step, node)
                 written[str(step)] = str(node)

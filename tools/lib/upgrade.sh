@@ -2,8 +2,8 @@
 # tools/lib/upgrade.sh — `tools/dev upgrade`. Sourced by tools/dev after setup.sh.
 : "${root:?}"
 
-# The commits of all releases, oldest first.
-releases='6523790 16656c2 b668f59 9d1662b 6fe7259 45e9f89'
+# The commits of the last two releases, oldest first. A rolling upgrade works only from the last one.
+releases='6fe7259 45e9f89'
 
 # shellcheck disable=SC2034  # read by need_packages
 packages_upgrade='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf iproute2:command:ip'
@@ -34,12 +34,7 @@ build_released() {
   if [ ! -f "$tree/$released_build/build.ninja" ]; then
     export_release || return
     rm -rf "${tree:?}/$released_build"
-    if grep -qs "'tests'" "$tree/meson_options.txt"; then
-      set -- "$@" -Dtests=disabled
-    else
-      need_packages test # release 0.1.0 cannot be configured without the test libraries
-    fi
-    if ! CXX="ccache ${CXX:-g++}" CXX_LD=lld meson setup "$@" -Dwerror=false \
+    if ! CXX="ccache ${CXX:-g++}" CXX_LD=lld meson setup "$@" -Dtests=disabled -Dwerror=false \
       "$tree/$released_build" "$tree" >"$tree/setup.log" 2>&1; then
       cat "$tree/setup.log" >&2
       return 1
@@ -55,7 +50,7 @@ test_upgrade() {
     "$root/build/node/quorate-node"
 }
 
-# run_upgrade [--released BUILD_DIRECTORY] — upgrades from each release, or from the one in that directory.
+# run_upgrade [--released BUILD_DIRECTORY] — upgrades from each of $releases, or from the one in that directory.
 run_upgrade() {
   if [ $# -ne 0 ] && { [ $# -ne 2 ] || [ "$1" != --released ] || [ ! -x "$2/node/quorate-node" ]; }; then
     echo 'tools/dev upgrade: expected no argument, or --released and a build directory that contains node/quorate-node' >&2
