@@ -19,7 +19,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'node'))
-from admin_api import metrics, move_leader, wait_until_ready, wait_until_version  # noqa: E402
+from admin_api import metrics, move_leader, wait_until_ready  # noqa: E402
 from common import request, wait_until  # noqa: E402
 from local_cluster import Cluster  # noqa: E402
 
@@ -116,7 +116,6 @@ def main(node, *sizes):
     with tempfile.TemporaryDirectory() as directory, Cluster(directory, 16530, allow_faults=True, max_value_bytes=8 << 20) as cluster:
         bench = Bench(cluster, *sizes)
         cluster.create(node)
-        wait_until_version(cluster, 6, *cluster.ids)
         bench.run_puts()
         for source, verdict in itertools.product(('absentee', 'fallback'), ('applied', 'listed')):
             bench.run_drain(source, verdict)

@@ -33,10 +33,6 @@ def alarms(cluster, node):
     return {name.split('"')[1] for name, value in metrics(cluster, node).items() if name.startswith('alarm{') and value == 1}
 
 
-def wait_until_version(cluster, version, *nodes):
-    wait_until(lambda: all(metrics(cluster, node)['cluster_version'] >= version for node in nodes), f'nodes {nodes} use version {version}')
-
-
 def is_ready(cluster, node):
     return get(cluster, node, '/readyz').status == 200
 

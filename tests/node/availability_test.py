@@ -10,7 +10,7 @@ import subprocess
 import sys
 import unittest
 
-from admin_api import alarms, health, is_ready, move_leader, wait_until_ready, wait_until_version
+from admin_api import alarms, health, is_ready, move_leader, wait_until_ready
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -28,7 +28,6 @@ class AvailabilityTest(unittest.TestCase):
         self.cluster.create(NODE)
         self.ask(1, 'NS.CREATE', 'carts', 'eventual')
         wait_until_ready(self.cluster, 1, 2, 3)
-        wait_until_version(self.cluster, 4, 1, 2, 3)
 
     def ask(self, node, *words, namespace=None):
         with self.cluster.client(node, namespace) as client:
@@ -107,7 +106,7 @@ class AvailabilityTest(unittest.TestCase):
         cluster.settings['members'] = {node: peer(node) for node in cluster.ids}
         cluster.create(NODE)
         self.ask(1, 'NS.CREATE', 'carts', 'eventual')
-        wait_until_version(cluster, 4, 1, 2, 4)
+        wait_until_ready(cluster, 1, 2, 4)
         cluster.settings['members'] = old_members
         cluster.start(NODE, 3)
         for node in (1, 2):

@@ -157,16 +157,6 @@ class Cluster(unittest.TestCase):
         self.start(2, flags=['--max_value_bytes', str(4 << 20)])
         self.assertEqual([self.decided(node, 'STRLEN', 'k') for node in NODES], [f':{2 << 20}'] * 3)
 
-    def test_max_cluster_version_holds_the_version_and_the_limits_of_the_first_boot(self):
-        self.start(1, flags=['--max_cluster_version', '1'])
-        self.start(2, 3)
-        self.assertIn('TOOBIG', self.decided(2, 'SET', 'k', b'x' * (2 << 20)))
-        self.assertIn('requires cluster version 2', self.ask(2, 'CLUSTER.RESETCLOCK'))
-        self.kill(1)
-        self.start(1, flags=['--max_value_bytes', str(4 << 20)])
-        self.wait_for_version(max_cluster_version(NODE))
-        self.assertEqual([self.decided(node, 'STRLEN', 'k') for node in NODES], [':0'] * 3)
-
 
 if __name__ == '__main__':
     unittest.main(argv=sys.argv[:1])

@@ -25,11 +25,9 @@ LARGE_WRITE_TIMEOUTS = {} if 'DEFAULT_TIMEOUTS' in os.environ else {
 
 @functools.cache
 def max_cluster_version(program):
-    """The highest cluster version that a quorate-node supports. A release without the setting supports only version 1."""
+    """The highest cluster version that a quorate-node supports."""
     options = subprocess.run([program, 'options', '--markdown'], text=True, capture_output=True, check=True).stdout
-    assert '`client_listen`' in options, options
-    found = re.search(r'^\| `max_cluster_version` \| `(\d+)`', options, re.MULTILINE)
-    return int(found[1]) if found else 1
+    return int(re.search(r'^\| `max_cluster_version` \| `(\d+)`', options, re.MULTILINE)[1])
 
 
 def isolate(probe, *kinds):

@@ -30,7 +30,6 @@ import time
 import traceback
 import zlib
 
-from admin_api import metrics
 from common import memory_directory
 from disk_fault_cases import CALL_GROUPS, CALLS, FILE_GROUPS, FILES, Flip, all_cases
 from disk_fault_operations import OPERATIONS
@@ -244,7 +243,6 @@ class Template:
         for node in cluster.ids:
             cluster.run(OPTIONS.node, 'init', *cluster.arguments(node)).check_returncode()
         cluster.up()
-        trial.wait(lambda: all(metrics(cluster, node)['cluster_version'] >= 6 for node in cluster.ids), 'the version is raised')
         trial.must('default', ('NS.HISTORY', 'default', 'ON'), ('SET', 'changed', 'before'))
         trial.wait(lambda: setattr(trial, 'past_revision', trial.etcd_range(1)['mod_revision']) is None, 'the history is served')
         trial.must('default', ('SET', 'changed', 'after'))

@@ -551,7 +551,6 @@ class ProbeTest(unittest.TestCase):
         directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cluster = self.enterContext(GrpcCluster(directory, PORT, 1, etcd_namespace=NAMESPACE))
         self.cluster.create(NODE)
-        admin_api.wait_until_version(self.cluster, 4, 1)
         self.api, client = self.enterContext(self.cluster.api(1)), self.enterContext(self.cluster.client(1))
         self.check(serves=False)
         for command, arguments, serves in (('NS.CREATE', ['strong'], False), ('NS.HISTORY', ['ON'], True),

@@ -10,7 +10,7 @@ import time
 import unittest
 from unittest import mock
 
-from admin_api import alarms, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
+from admin_api import alarms, health, is_ready, metrics, move_leader, wait_until_ready
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -30,7 +30,6 @@ class GrayDiskTest(unittest.TestCase):
                              ASAN_OPTIONS=sanitizer):
             self.cluster.start(NODE, 1)
         wait_until_ready(self.cluster, 1, 2, 3)
-        wait_until_version(self.cluster, 4, 1, 2, 3)
         self.client = self.enterContext(self.cluster.client(2))
 
     def led_by_node_1(self):

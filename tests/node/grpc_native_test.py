@@ -342,16 +342,5 @@ class NativeTest(unittest.TestCase):
         self.assertEqual(json.loads(grpcurl('quorate.v1.KV/Get', **ns, key='YQ=='))['kv']['value'], 'Yg==')
 
 
-class OldClusterVersionTest(unittest.TestCase):
-    def test_creating_with_a_history_is_partly_applied(self):
-        directory = self.enterContext(tempfile.TemporaryDirectory())
-        cluster = self.enterContext(GrpcCluster(directory, PORT + 50, 1, max_cluster_version=2))
-        cluster.create(NODE)
-        self.enterContext(cluster.client(1)).retry('DEL', 'absent')
-        namespaces = self.enterContext(cluster.api(1)).namespaces
-        self.assertEqual(failure(namespaces.Create, namespace='locks', history=True), ('FAILED_PRECONDITION', 'NOHISTORY', 'unknown'))
-        self.assertEqual(failure(namespaces.SetHistory, namespace='locks'), refused('FAILED_PRECONDITION', 'NOHISTORY'))
-
-
 if __name__ == '__main__':
     main()

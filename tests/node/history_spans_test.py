@@ -8,7 +8,6 @@ import pathlib
 import random
 import re
 import sys
-import tarfile
 import tempfile
 import threading
 import unittest
@@ -17,9 +16,9 @@ import warnings
 from common import LARGE_WRITE_TIMEOUTS, wait_until
 from grpc_client import GrpcCluster, Stub
 from grpc_main import main
+from local_cluster import unpack
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
-FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'history-spans.tar.xz'
 MIB = 1 << 20
 KEYS = 499
 RETENTION = 24 * MIB
@@ -139,9 +138,7 @@ class SpansTest(unittest.TestCase):
     def test_the_stored_data_directory(self):
         """Release 0.3.0 wrote its revisions up to 601, and the release of cluster version 5 the next 2,000, in spans."""
         self.plan(1)
-        with tarfile.open(FIXTURE) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.cluster.directory)
+        unpack('history-spans.tar.xz', self.cluster.directory)
         self.cluster.start(NODE, 1)
         self.assertEqual(self.history()['revision'], 2_601)
         self.assert_whole()

@@ -10,7 +10,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import tarfile
 import tempfile
 import unittest
 
@@ -20,11 +19,10 @@ from common import wait_until
 from grpc_client import Api, GrpcCluster, Stub, failure
 from grpc_main import main
 from history_example import NAMESPACE, leases_of, rows_of
-from local_cluster import Client
+from local_cluster import FIXTURES, Client, unpack
 from raw_http2 import varint
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 18400
 JUMP = 1_000_000_000
 
@@ -100,14 +98,6 @@ class CommandTest(HistoryCase):
         self.assertEqual(shown, json.loads(admin_api.get(cluster, 3, path).text))
         self.assertEqual((shown['revision'], shown['max_revisions'], shown['max_bytes'], shown['bytes'] > 0), (31, 10, 5000, True))
 
-    def test_below_cluster_version_3(self):
-        cluster = self.cluster(max_cluster_version=2)
-        with cluster.client(1) as client:
-            self.assertEqual(client.fields('NS.HISTORY', 'default')['enabled'], 0)
-            self.assertRegex(client('NS.HISTORY', 'default', 'ON'), '^ERR a history requires cluster version 3')
-        error = self.quorate('restore', FIXTURES / 'backup-format-2.bin', '--at', cluster.place(1), code=1)['error']
-        self.assertRegex(error, 'requires cluster version 3.*nothing was restored')
-
 
 class DevTest(HistoryCase):
     def up(self, *words, **environment):
@@ -129,16 +119,8 @@ class DevTest(HistoryCase):
             with Api(address) as api:
                 wait_until(lambda: [member.grpc_address for member in api.cluster.Members().members] == addresses[1:], 'all are listed')
 
-    def test_a_cluster_of_a_node_without_grpc_gains_it(self):
-        old = self.directory / 'old-node'
-        old.write_bytes(NODE.read_bytes().replace(b'grpc_listen\0', b'grpc_absent\0'))  # it lacks the setting, as 0.1.0 does
-        old.chmod(0o755)
-        self.assertEqual(self.up('--nodes', 1, '--program', old, QUORATE_MAX_CLUSTER_VERSION='1')[0]['grpc'], None)
-        self.assertEqual(self.namespaces(), ['default', 'carts'])
-        self.quorate('dev', 'down')
-        held = self.run_quorate('dev', 'up', '--program', NODE, QUORATE_MAX_CLUSTER_VERSION='2')
-        self.assertIn('not available below cluster version 3', held.stderr)
-        self.assertEqual(self.namespaces(), ['default', 'carts'])
+    def test_a_cluster_without_grpc_gains_it(self):
+        self.up('--nodes', 1)
         self.quorate('dev', 'down')
         with socket.create_server(('127.0.0.1', PORT + 300)):
             self.assertIn(f'without gRPC: port {PORT + 300} is in use', self.run_quorate('dev', 'up').stderr)
@@ -250,9 +232,7 @@ class RecoveryTest(HistoryCase):
 
     def test_the_stored_data_directories(self):
         cluster = self.plan()
-        with tarfile.open(FIXTURES / 'history.tar.xz') as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(cluster.directory)
+        unpack('history.tar.xz', cluster.directory)
         for data in ('node1', 'forced'):
             self.assertEqual(cluster.run(NODE, 'check', data).returncode, 0)
         cluster.start(NODE, 1)

@@ -20,7 +20,7 @@ import threading
 import time
 import unittest
 
-from admin_api import alarms, wait_until_version
+from admin_api import alarms, wait_until_ready
 from common import wait_until
 from etcd_cluster import NAMESPACE, READER_PASSWORD, ROOT_PASSWORD, Etcd
 from grpc_client import Api, GrpcCluster, Stub, failure
@@ -106,7 +106,7 @@ class ImportTestCase(unittest.TestCase):
     def start_quorate(self, size=1):
         self.cluster = self.enterContext(GrpcCluster(self.directory, QUORATE_PORT, size, etcd_namespace=NAMESPACE))
         self.cluster.create(NODE)
-        wait_until_version(self.cluster, 4, *self.cluster.ids)
+        wait_until_ready(self.cluster, *self.cluster.ids)
         self.target = self.enterContext(self.cluster.api(size))
 
     def start_both(self, size=1):

@@ -23,7 +23,6 @@ import threading
 import time
 import unittest
 
-from admin_api import wait_until_version
 from common import wait_until
 from etcd_cluster import NAMESPACE, Etcd, Quorate
 from grpc_client import Api, failure
@@ -102,7 +101,6 @@ class MoveTest(unittest.TestCase):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.etcd = self.enterContext(Etcd(ETCD_PORT, ETCD_FLAGS))
         self.quorate = self.enterContext(Quorate(OPTIONS.quorate_node, QUORATE_PORT))
-        wait_until_version(self.quorate.nodes, 4, *self.quorate.ids)
         self.server = self.enterContext(ApiServer(self.directory))
         self.results, self.digests = {}, {}
 

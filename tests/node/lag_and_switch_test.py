@@ -13,7 +13,7 @@ import time
 import unittest
 from unittest import mock
 
-from admin_api import get, metrics, wait_until_ready, wait_until_version
+from admin_api import get, metrics, wait_until_ready
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -32,7 +32,6 @@ class ReportsTest(unittest.TestCase):
         with mock.patch.dict(os.environ, slow_disk if slow_sync_ms else {}):
             self.cluster.create(NODE)
         wait_until_ready(self.cluster, 1, 2, 3)
-        wait_until_version(self.cluster, 6, 1, 2, 3)
         with self.cluster.client(1) as client:
             client.retry('NS.CREATE', 'carts', 'eventual')
         for node in self.cluster.ids:

@@ -7,7 +7,6 @@ import pathlib
 import sys
 import unittest
 
-from admin_api import wait_until_version
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -31,7 +30,6 @@ class LateDeletesTest(unittest.TestCase):
     def test_a_deleted_key_stays_deleted(self):
         cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), 7000, allow_faults=True))
         cluster.create(NODE)
-        wait_until_version(cluster, 6, *cluster.ids)
         admin = self.enterContext(cluster.client(1))
         for name in CASES:
             wait_until(lambda: admin('NS.CREATE', name, 'eventual') and admin('NS.USE', name) == 'OK', f'{name} exists')

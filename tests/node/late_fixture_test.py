@@ -9,16 +9,14 @@ usage: late_fixture_test.py QUORATE_NODE
 import json
 import pathlib
 import sys
-import tarfile
 import tempfile
 import unittest
 
 import admin_api
 from common import wait_until
-from local_cluster import Cluster
+from local_cluster import Cluster, unpack
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 NAMES = ('default', 'carts')
 ROWS = {'decided:free': 'late', 'decided:taken': 'strong', 'owed:taken': 'strong'}
 
@@ -26,9 +24,7 @@ ROWS = {'decided:free': 'late', 'decided:taken': 'strong', 'owed:taken': 'strong
 class LateFixtureTest(unittest.TestCase):
     def unpack(self, name):
         self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), 16040))
-        with tarfile.open(FIXTURES / name) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.cluster.directory)
+        unpack(name, self.cluster.directory)
 
     def wait_for(self, node, namespace, metric, value):
         name = f'namespace_{metric}{{namespace="{namespace}"}}'

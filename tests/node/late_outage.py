@@ -42,7 +42,7 @@ def begin(cluster, absentee, tag):
 
 
 def begin_refreshes(cluster, absentee, tag):
-    """Another outage, from cluster version 7. In `default`, the absentee extends the TTLs of a key that the others delete and of one
+    """Another outage. In `default`, the absentee extends the TTLs of a key that the others delete and of one
     that expires there, and overwrites a third until its fallback log is compacted. Leaves it partitioned."""
     others = [node for node in cluster.ids if node != absentee]
     send(cluster, absentee, None, 'NS.FALLBACK default ALLOW', f'SET {tag}:deleted first', f'SET {tag}:refreshed first EX 8', 'GET absent',

@@ -317,12 +317,6 @@ class LateWritesTest(unittest.TestCase):
         self.cli('ns fallback orders deny', 'is denied')
         self.cli('ns mode orders eventual')
 
-    def test_both_are_refused_below_version_6(self):
-        self.create(1, max_cluster_version=5)
-        for line in 'mode default strong --without 3', 'fallback default allow', 'fallback default start', 'conflicts default --clear':
-            for options in '--check', '':
-                self.cli(f'ns {line} {options}', 'requires cluster version 6', 1)
-
 
 if __name__ == '__main__':
     main()

@@ -13,7 +13,6 @@ import tempfile
 import threading
 import unittest
 
-from common import wait_until
 from local_cluster import Client, Cluster
 
 SERVER, MODULES = sys.argv.pop(1), pathlib.Path(sys.argv.pop(1)).resolve()
@@ -108,8 +107,6 @@ class LibrariesTest(unittest.TestCase):
             with Client(port) as client:
                 client.retry('SELECT', DATABASES[mode])
                 client.retry('DEL', 'absent')
-                if SERVER != 'redis-server':
-                    wait_until(lambda: b'cluster_version:1\r' not in client('INFO'), 'the cluster version has risen')
         urls = [f'redis://127.0.0.1:{port}/{DATABASES[mode]}' for port in ports]
         if name.endswith('_failover'):
             self.check_through_failover([*program, name, mode, *urls], urls)

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import unittest
 
-from common import max_cluster_version, memory_directory
+from common import memory_directory
 from transcripts import Step, Terminal, save_programs, steps_of
 
 QUORATE, NODE, SIM = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
@@ -50,9 +50,7 @@ def check_page(path):
         with Terminal(directory, environment) as terminal:
             terminal.callback(subprocess.run, [QUORATE, 'dev', 'kill', 'all'], cwd=directory, capture_output=True, check=False)
             terminal.check(Step('quorate dev up', shown=['…']))
-            # On a slow machine, the first call can stop waiting for the cluster version that the namespace `etcd` needs.
-            version = f'cluster_version:{max_cluster_version(NODE)}'
-            terminal.check(Step('redis-cli -p 7001 info  # after a moment', shown=['…', version, '…']))
+            # On a slow machine, the first call can stop waiting before it has created the namespace `etcd`.
             terminal.check(Step('quorate dev up && quorate health --wait 60', shown=['…']))
             for step in steps:
                 terminal.check(step)

@@ -18,8 +18,7 @@ TEMPORARY_CODES = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDE
 
 def cluster_version(cluster, node):
     with cluster.client(node) as client:
-        found = re.search(rb'^cluster_version:(\d+)', client.retry('INFO'), re.MULTILINE)
-    return int(found[1]) if found else 1
+        return int(re.search(rb'^cluster_version:(\d+)', client.retry('INFO'), re.MULTILINE)[1])
 
 
 def wait_for_cluster_version(cluster, version):

@@ -15,7 +15,7 @@ import threading
 import time
 import unittest
 
-from admin_api import get, is_ready, metrics, wait_until_version
+from admin_api import get, is_ready, metrics
 from common import memory_directory, wait_until
 from local_cluster import Cluster
 
@@ -73,7 +73,6 @@ class NoQuorumTest(unittest.TestCase):
     def create(self, kind=Cluster, port=PORT):
         self.cluster = self.enterContext(kind(self.enterContext(memory_directory()), port))
         self.cluster.create(NODE)
-        wait_until_version(self.cluster, 6, *self.cluster.ids)
         self.connect(1, None).retry('NS.CREATE', 'carts', 'eventual')
         self.connect(1).retry('KV.PUT', 'first', 1, 'W', 'all')
 

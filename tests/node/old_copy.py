@@ -1,4 +1,4 @@
-"""Old copies of a node's disk. A recovery from one needs cluster version 7."""
+"""Old copies of a node's disk."""
 import os
 import shutil
 import signal

@@ -4,7 +4,6 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
 import time
 import unittest
@@ -13,10 +12,9 @@ import common
 import old_copy
 from admin_api import alarms, wait_until_ready
 from common import wait_until
-from local_cluster import Cluster, Error
+from local_cluster import Cluster, Error, unpack
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16040  # the fixtures hold their members' addresses
 ACKNOWLEDGED = [f'acknowledged{number}' for number in range(20)]
 # With default settings, nodes that may elect a leader have done so by then: the wait after a start, and a few elections.
@@ -42,9 +40,7 @@ class ClusterCase(unittest.TestCase):
         self.cluster.kill()
         for node in self.cluster.ids:
             shutil.rmtree(self.cluster.data(node))
-        with tarfile.open(FIXTURES / fixture) as archive:
-            archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(self.folder)
+        unpack(fixture, self.folder)
 
     def quorate(self, *words, cluster=None):
         cluster = cluster or self.cluster

@@ -48,7 +48,6 @@ class OperatorTest(unittest.TestCase):
         ann.retry('AUTH', 'ann', 'secret')
         ann.retry('NS.CREATE', 'etcd', 'strong')
         ann.retry('NS.HISTORY', 'etcd', 'ON')
-        ann.retry('NS.FALLBACK', 'default', 'DENY')  # until the cluster version allows it
         seen = len(self.cluster.events(1, 'audit.operation'))
 
         def assert_logged(*expected):

@@ -15,6 +15,7 @@ import urllib.request
 
 import common
 from common import ask, wait_until
+from local_cluster import unpack
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = int(os.environ.get('PORT', '17961'))
@@ -45,12 +46,11 @@ class RepairTest(unittest.TestCase):
         self.folder = pathlib.Path(self.quorate.folder.name)
         self.processes = {}
         self.options = ()
-        self.own_options = {}
 
     def command(self, verb, node):
         members = ','.join(f'{one}=127.0.0.1:{PORT + 10 + one}' for one in NODES)
-        return [NODE, verb, '--node', str(node), '--members', members, '--data', f'data{node}', '--client-listen', place(node),
-                '--admin-listen', f'127.0.0.1:{PORT + 20 + node}', *self.options, *self.own_options.get(node, ())]
+        return [NODE, verb, '--node', str(node), '--members', members, '--data', f'node{node}', '--client-listen', place(node),
+                '--admin-listen', f'127.0.0.1:{PORT + 20 + node}', *self.options]
 
     def start(self, *nodes):
         for node in nodes:
@@ -88,7 +88,7 @@ class RepairTest(unittest.TestCase):
         self.begin(*COMPACT_OFTEN)
         self.write('v', times=200)
         self.kill(*NODES)
-        shutil.rmtree(self.folder / 'data1/map')
+        shutil.rmtree(self.folder / 'node1/map')
         self.start(1)
         wait_until(lambda: alarm(1, 'state_lost'), 'node 1 raises the alarm')
         self.wait_for_event(1, 'namespace.state_lost')
@@ -104,38 +104,29 @@ class RepairTest(unittest.TestCase):
         self.begin(*COMPACT_OFTEN)
         self.write('old', times=100)
         self.kill(1)
-        shutil.copytree(self.folder / 'data1/map', self.folder / 'copy')
+        shutil.copytree(self.folder / 'node1/map', self.folder / 'copy')
         self.start(1)
         self.write('new', times=200)
         self.kill(1)
-        shutil.rmtree(self.folder / 'data1/map')
-        shutil.move(self.folder / 'copy', self.folder / 'data1/map')
+        shutil.rmtree(self.folder / 'node1/map')
+        shutil.move(self.folder / 'copy', self.folder / 'node1/map')
         self.start(1)
         self.wait_for_value(1, 'new')
         self.wait_for_event(1, 'namespace.repaired')
 
-    def diverge(self, limits):
-        """At cluster version 1 each node applies writes under its own size limit. The cluster is then upgraded."""
-        self.own_options = {node: ('--max-value-bytes', str(limit)) for node, limit in limits.items()}
-        self.begin('--max-cluster-version', '1')
-        for node in NODES:
-            wait_until(lambda at=node: reply(at, 'SET', 'k', 'old') == '+OK\r\n', f'node {node} takes a write')
-        wait_until(lambda: reply(1, 'CLUSTER.TRANSFER', 'default', 1) and self.quorate.leader(place(1)) == 1, 'node 1 leads')
-        self.write('m' * 1500)
-        self.write('x' * 3000)
-        self.assertEqual(reply(3, 'STRLEN', 'k'), ':3\r\n')
-        self.kill(*NODES)
-        self.options = ()
+    def start_diverged(self, fixture):
+        """At cluster version 1, each node has applied writes under its own size limit."""
+        unpack(f'45e9f89/{fixture}.tar.xz', self.folder)
         self.start(*NODES)
 
     def test_a_divergence_from_before_the_upgrade_is_repaired(self):
-        self.diverge({3: 1024})
+        self.start_diverged('one_diverged')
         self.wait_for_event(3, 'namespace.diverged')
         self.wait_for_value(3, 'x' * 3000)
         wait_until(lambda: all(alarm(node, 'replica_diverged') is False for node in NODES), 'the alarm clears')
 
     def test_without_a_majority_the_alarm_is_raised_and_every_state_is_kept(self):
-        self.diverge({2: 2048, 3: 1024})
+        self.start_diverged('all_diverged')
         for node, length in ((1, 3000), (2, 1500), (3, 3)):
             wait_until(lambda at=node: alarm(at, 'replica_diverged'), f'node {node} raises the alarm')
             self.wait_for_event(node, 'namespace.mismatch')

@@ -15,7 +15,6 @@ import unittest
 import admin_api
 from grpc_client import GrpcCluster, failure
 from grpc_main import main
-from namespace_state import wait_for_cluster_version
 from raw_http2 import END_STREAM, HEADERS, Connection, call, field, message
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -31,12 +30,10 @@ def put(key, value, **fields):
 
 
 class ClusterTest(unittest.TestCase):
-    settings = {}
-
     @classmethod
     def setUpClass(cls):
         directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT, **cls.settings))
+        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT))
         cls.cluster.create(NODE)
 
 
@@ -198,20 +195,6 @@ class LockTest(ClusterTest):
             self.assertEqual(failure(self.kv.Put, **fields, key=b'k', lease=self.lease, if_version={}), (code, error, 'not-applied'))
             success = [put(b'k', b'v', lease=self.lease, ttl_ms=fields.get('ttl_ms', 0))]
             self.assertEqual(failure(self.kv.Txn, namespace=fields['namespace'], success=success), (code, error, 'not-applied'))
-
-
-class Version3Test(ClusterTest):
-    settings = {'max_cluster_version': 3}
-
-    def test_only_a_plain_put_takes_a_lease(self):
-        wait_for_cluster_version(self.cluster, 3)
-        self.enterContext(self.cluster.client(1)).retry('NS.HISTORY', 'default', 'ON')
-        kv = self.enterContext(self.cluster.api(1)).kv
-        lease = kv.GrantLease(ttl_ms=600_000).id
-        self.assertTrue(kv.Put(key=b'lock', lease=lease).written)
-        needs_upgrade = ('UNAVAILABLE', 'TRYAGAIN', 'not-applied')
-        self.assertEqual(failure(kv.Put, key=b'other', lease=lease, if_version={}), needs_upgrade)
-        self.assertEqual(failure(kv.Txn, success=[put(b'other', b'v', lease=lease)]), needs_upgrade)
 
 
 if __name__ == '__main__':

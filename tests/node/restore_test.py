@@ -15,8 +15,8 @@ import tempfile
 import time
 import unittest
 
-from admin_api import alarms, health, metrics, wait_until_ready, wait_until_version
-from common import max_cluster_version, wait_until
+from admin_api import alarms, health, metrics, wait_until_ready
+from common import wait_until
 from grpc_client import GrpcCluster, Stub, failure
 from grpc_main import main
 
@@ -35,14 +35,13 @@ class RestoreTest(unittest.TestCase):
         self.file = self.directory / 'file'
         self.clusters = 0
 
-    def cluster(self, size=1, version=max_cluster_version(NODE)):
+    def cluster(self, size=1, **settings):
         self.clusters += 1
         directory = self.directory / f'cluster{self.clusters}'
         directory.mkdir()
-        cluster = self.enterContext(GrpcCluster(directory, PORT + 40 * self.clusters, size, etcd_namespace='etcd',
-                                                max_cluster_version=version))
+        cluster = self.enterContext(GrpcCluster(directory, PORT + 40 * self.clusters, size, etcd_namespace='etcd', **settings))
         cluster.create(NODE)
-        wait_until_version(cluster, version, *cluster.ids)
+        cluster.wait_for_latest_version()
         return cluster
 
     def quorate(self, subcommand, cluster, code=0):
@@ -210,7 +209,7 @@ class RestoreTest(unittest.TestCase):
             check(restore_the_directory)
 
     def test_the_term_is_that_of_raft_until_no_member_can_run_an_earlier_release(self):
-        cluster = self.cluster(version=6)
+        cluster = self.cluster(max_cluster_version=7)
         with cluster.client(1) as client:
             client.retry('NS.CREATE', 'earlier', 'strong')
             self.drop(cluster, 'earlier')
@@ -315,12 +314,6 @@ class RestoreTest(unittest.TestCase):
             self.assertGreater(api.etcd_leases.LeaseTimeToLive(ID=LEASE).TTL, 0)
             self.assert_complete(target)
             wait_until(lambda: not api.etcd.Range(key=b'leased').kvs, 'the lease expires')
-
-    def test_below_version_4_it_warns(self):
-        self.quorate('backup', self.source())
-        target = self.cluster(version=3)
-        self.assertIn('keep them away', self.quorate('restore', target))
-        self.assert_continues_after(target, 10)
 
 
 if __name__ == '__main__':

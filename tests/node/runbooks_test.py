@@ -21,9 +21,9 @@ import unittest
 from unittest import mock
 
 import old_copy
-from admin_api import alarms, get, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
+from admin_api import alarms, get, health, is_ready, metrics, wait_until_ready
 from common import wait_until
-from local_cluster import Cluster
+from local_cluster import Cluster, unpack
 
 QUORATE, NODE, MOCK_CLOCK = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
 DOCS = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate'
@@ -72,10 +72,13 @@ class Runbook(unittest.TestCase):
         self.cluster.create(NODE)
         with self.cluster.client(1) as client:
             client.retry('NS.CREATE', 'carts', 'eventual')
+        self.fill()
+        self.assert_serve(1, 2, 3)
+
+    def fill(self):
         for namespace in MODES:
             with self.cluster.client(1, namespace) as client:
                 client.retry('MSET', *(word for row in ROWS.items() for word in row))
-        self.assert_serve(1, 2, 3)
 
     def assert_serve(self, *nodes):
         """Each is ready, has the rows of both namespaces, and takes writes."""
@@ -181,42 +184,15 @@ class MembersTest(Runbook):
 
 
 class ForkedLogTest(Runbook):
-    def send(self, node: int, *words: str | int) -> None:
-        with self.cluster.client(node, 'carts') as client:
-            client.retry(*words)
-
-    def fork(self) -> None:
-        """Node 2 gets the writes that node 3 forgets, and node 1 those that it accepts on its old disk."""
-        cluster = self.cluster
-        cluster.stop(3)  # flushes its stores, so that the copy knows the namespace
-        cluster.start(NODE, 3)
-        self.send(3, 'KV.PUT', 'both', 'common', 'W', 'all')
-        self.send(1, 'CLUSTER.CUT', 2, 3)
-        old_copy.snapshot(cluster, 3, self.directory / 'copy')  # below version 7, peers refuse a copy of an earlier boot
-        for key in ('forgotten', 'both'):
-            self.send(3, 'KV.PUT', key, 'old', 'W', 'quorum')
-        self.send(2, 'CLUSTER.CUT', 1, 3)
-        cluster.kill(3)
-        old_copy.restore(cluster)
-        self.send(1, 'CLUSTER.CUT', 2)
-        cluster.start(NODE, 3)
-        for key in ('replicated', 'both'):
-            self.send(3, 'KV.PUT', key, 'new', 'W', 'quorum')
-        self.send(1, 'CLUSTER.CUT', 2, 3)
-        self.send(3, 'SET', 'alone', 'new', 'EX', 10_000)
-        self.send(3, 'DEL', 'doomed')
-        for node in (2, 1):
-            self.send(node, 'CLUSTER.CUT')
-
     def test_a_forked_log(self) -> None:
         def command(start: str) -> str:
             return documented('forked-log.md', start)
 
         cluster = self.cluster
-        self.create(max_cluster_version=6, allow_faults=True)
-        wait_until_version(cluster, 6, 1, 2, 3)
-        self.send(1, 'KV.PUT', 'doomed', 1, 'W', 'all')
-        self.fork()
+        unpack('45e9f89/fork.tar.xz', self.directory)
+        cluster.start(NODE, 1, 2)
+        self.fill()
+        cluster.launch(NODE, 3)
         self.assertEqual(cluster.processes[3].wait(60), 65)
         del cluster.processes[3]
         self.assertRegex(cluster.events(3, 'node.stopped')[-1]['why'], '^origin-forked.*"A forked log"')
@@ -390,22 +366,11 @@ class StorageTest(Runbook):
         self.assert_serve(2, 4)
 
     def test_choose_among_replicas_that_all_differ(self):
-        # At cluster version 1 each node applies writes under its own size limit.
         lengths = {1: 3000, 2: 1500, 3: 3}
-        self.cluster.settings['max_cluster_version'] = 1
-        for node, limit in ((1, 4096), (2, 2048), (3, 1024)):
-            self.cluster.settings['max_value_bytes'] = limit
-            self.assertEqual(self.cluster.run(NODE, 'init', *self.cluster.arguments(node)).returncode, 0)
-            self.cluster.start(NODE, node)
-        move_leader(self.cluster, 'default', 1)
-        with self.cluster.client(1) as client:
-            for length in sorted(lengths.values()):
-                client.retry('SET', 'k', 'x' * length)
-        self.assert_lengths(lengths)
-        self.cluster.kill()
-        del self.cluster.settings['max_cluster_version'], self.cluster.settings['max_value_bytes']
+        unpack('45e9f89/all_diverged.tar.xz', self.directory)
         self.cluster.start(NODE, 1, 2, 3)
         wait_until(lambda: all(self.alarm(node, 'replica_diverged') for node in (1, 2, 3)), 'all nodes raise the alarm')
+        self.assert_lengths(lengths)
         self.assertIn('mismatch', self.shell('quorate status'))
 
         # Node 2 has the data to keep.
@@ -591,7 +556,6 @@ class ClocksTest(Runbook):
     def write_a_day_ahead(self):
         self.create()
         with self.cluster.client(1) as client:
-            wait_until(lambda: b'cluster_version:1' not in client('INFO'), 'the cluster version has risen')
             client.retry('SET', 'for an hour', 1, 'EX', 3600)
         self.cluster.kill()
         (self.directory / 'clock').write_bytes(bytes(8))

@@ -10,16 +10,14 @@ import pathlib
 import re
 import shutil
 import sys
-import tarfile
 import tempfile
 import unittest
 
 import old_copy
 from common import wait_until
-from local_cluster import Cluster
+from local_cluster import Cluster, unpack
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16530
 ROWS = {f'key{row:04}': f'<{row}>' * 100 for row in range(1000)}
 COMPACTING = {'snapshot_every': 10, 'log_keep': 2}
@@ -48,7 +46,6 @@ class SalvageTest(unittest.TestCase):
         self.cluster.create(NODE)
         self.namespace = namespace
         if namespace:
-            self.cluster.wait_for_latest_version()  # all writes then go to the log of this boot
             with self.cluster.client(1) as client:
                 client.retry('NS.CREATE', namespace, 'eventual')
         rows = list(ROWS.items())
@@ -286,9 +283,7 @@ class SurvivorsTest(unittest.TestCase):
 class ReleasedDataTest(unittest.TestCase):
     def assert_salvaged(self, fixture, damaged_value=None, report='nothing was lost\n'):
         with self.subTest(fixture), tempfile.TemporaryDirectory() as directory, Cluster(directory, PORT, size=1) as cluster:
-            with tarfile.open(FIXTURES / f'{fixture}.tar.xz') as archive:
-                archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-                archive.extractall(directory)
+            unpack(f'{fixture}.tar.xz', directory)
             if damaged_value:
                 damage_values(cluster, damaged_value)
             cluster.settings.update(cluster='new', data='new')

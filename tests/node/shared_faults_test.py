@@ -29,7 +29,6 @@ class SharedFaultsTest(unittest.TestCase):
         with mock.patch.dict(os.environ, LD_PRELOAD=str(HUNG_DISK), SLOW_DISK=str(self.slow), SLOW_DISK_MS='500', ASAN_OPTIONS=sanitizer):
             self.cluster.create(NODE)
         wait_until_ready(self.cluster, *self.cluster.ids)
-        wait_until(lambda: all(metrics(self.cluster, node)['cluster_version'] >= 4 for node in self.cluster.ids), 'the version is raised')
 
     def ask(self, node, *words, namespace=None):
         with self.cluster.client(node, namespace) as client:

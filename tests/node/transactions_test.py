@@ -14,7 +14,6 @@ import threading
 import time
 import unittest
 
-from admin_api import wait_until_version
 from common import LARGE_WRITE_TIMEOUTS, request, wait_until
 from local_cluster import Cluster, Error
 
@@ -66,7 +65,6 @@ class TransactionsTest(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(cls.enterClassContext(tempfile.TemporaryDirectory()), PORT, **LARGE_WRITE_TIMEOUTS))
         cls.cluster.create(NODE)
-        wait_until_version(cls.cluster, 4, *cls.cluster.ids)
         with cls.cluster.client(1) as client:
             client.retry('SET', 'ready', 1)
 
