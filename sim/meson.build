@@ -18,6 +18,7 @@ configure_file(
 checker_lib = static_library(
   'sim_checker',
   'history/call.cc',
+  'history/call_text.cc',
   'history/cells.cc',
   'history/check_report.cc',
   'history/components.cc',

@@ -4,8 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "engine/kv/v1/command.h"
+#include "engine/kv/txn.h"
 #include "engine/raft/show.h"
+#include "sim/history/call_text.h"
 
 namespace quorate::sim {
 namespace {
@@ -67,15 +68,12 @@ const char* NameOf(RequestKind kind) {
 
 // What is asked, where it can be read.
 std::string Asked(const ClientRequest& request) {
-  if (request.kind == RequestKind::kWrite) {
-    const absl::StatusOr<Command> command = DecodeCommand(request.payload.bytes());
-    return command.ok() ? " " + Render(*command) : " malformed";
-  }
-  if (request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead) {
-    const absl::StatusOr<Query> query = DecodeQuery(request.payload.bytes());
-    return query.ok() ? " " + Render(*query) : " malformed";
-  }
-  return "";
+  const std::optional<std::string_view> batch = TxnBatchOf(request.payload.bytes());
+  const bool has_batch = request.kind == RequestKind::kWrite ||
+                         request.kind == RequestKind::kRead ||
+                         request.kind == RequestKind::kStaleRead;
+  if (!has_batch) return "";
+  return batch ? " " + sim::RenderTransactions(*batch) : " malformed";
 }
 
 std::string Show(const ClientRequest& request) {

@@ -45,8 +45,7 @@ std::size_t ReturnedBytes(const service::Result& result) {
 // Whether both modes serve it.
 bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
   const ConnectionRequest& request = submitted.request;
-  const bool is_merged = !request.is_procedure() &&
-                         (submitted.is_below_version3 ? shape.is_blind : shape.is_mergeable);
+  const bool is_merged = !request.is_procedure() && shape.is_mergeable;
   if (request.required_mode || submitted.id || shape.is_history || (shape.writes && !is_merged))
     return false;
   if (request.kind == RequestForm::kWrite)
@@ -65,7 +64,7 @@ ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial
       cluster_(std::move(cluster)),
       ledger_(verdicts, serial, eras,
               cluster_.late == nullptr ? nullptr : &cluster_.late->fallback()),
-      results_(verdicts, serial, eras, ledger_, cluster_.kv),
+      results_(verdicts, serial, eras, ledger_),
       procedures_(verdicts, cluster_.request_timeout, cluster_.election_timeout) {}
 
 void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitted) {
@@ -79,11 +78,10 @@ void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitt
   submitted.event = verdicts_.event();
   bool is_retry = false;
   if (const std::optional<service::WriteId>& id = submitted.id) {
-    const auto [first, is_new] = first_attempts_.try_emplace(
-        {submitted.group, id->session, id->seq}, FirstAttempt{submitted.committed});
-    first->second.is_below_version4 |= submitted.is_below_version4;
-    submitted.committed = first->second.committed;
-    is_retry = first->second.is_repeated = !is_new;
+    const auto [first, is_new] =
+        first_attempts_.try_emplace({submitted.group, id->session, id->seq}, submitted.committed);
+    submitted.committed = first->second;
+    is_retry = !is_new;
   }
   if (ShapeOf(txn).writes && !is_retry) ledger_.OnSubmitted(submitted.group, txn);
   submitted.number = procedures_.OnSubmitted(submitted);
@@ -125,11 +123,6 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
                                MonoTime now) {
   SubmittedRequest submitted = std::move(connection.pending.front());
   connection.pending.pop_front();
-  if (const std::optional<service::WriteId>& id = submitted.id) {
-    const FirstAttempt& first = first_attempts_.at({submitted.group, id->session, id->seq});
-    submitted.is_below_version4 = first.is_below_version4;
-    submitted.has_other_attempts = first.is_repeated;
-  }
   // A procedure may share the timeout of the request before it.
   if (std::exchange(connection.was_last_done, result.is_done()))
     procedures_.CheckNotStarved(submitted, result, now);
@@ -182,7 +175,7 @@ std::optional<SerialPoint> ConnectionCheck::LocateFallback(const SubmittedReques
   const Txn txn = DecodedTxn(submitted.request.txn);
   const OriginAt dot = cluster_.late->fallback().OnResult(submitted, result, *model);
   // So it must not be in the Raft log as well.
-  if (ShapeOf(txn).writes) ledger_.OnSettled(submitted.group, txn, {WriteFate::Kind::kEventual});
+  if (ShapeOf(txn).writes) ledger_.OnSettled(submitted.group, txn, WriteFate::kEventual);
   if (std::get<TxnResult>(result.body).status != ReplyStatus::kOk) return std::nullopt;
   const Index index = result.outcome.serial;
   SerialPoint point{
@@ -272,10 +265,7 @@ void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const serv
                              std::set<std::string>(shape.keys.begin(), shape.keys.end()));
   if (refusal == Refusal::kWrongMode)
     expect(!SuitsEveryMode(submitted, shape), ", but both modes serve it");
-  if (result.failure == service::Failure::kNeedsVersion4)
-    expect(submitted.is_below_version4, ", but the cluster has version 4");
-  if (refusal == Refusal::kMalformed)
-    expect(submitted.is_below_version3 && shape.has_unnamed_keys, ", but it is well-formed");
+  if (refusal == Refusal::kMalformed) expect(false, ", but it is well-formed");
 }
 
 bool ConnectionCheck::Finished::Overlaps(const Finished& other) const {

@@ -100,13 +100,8 @@ class ConnectionCheck {
   ResultCheck results_;
   ProcedureCheck procedures_;
   std::map<std::uint32_t, Connection> connections_;
-  // The first attempt of each write with a request ID.
-  struct FirstAttempt {
-    Index committed;
-    bool is_below_version4 = false;  // it, or a later one
-    bool is_repeated = false;
-  };
-  std::map<std::tuple<GroupId, SessionId, SessionSeq>, FirstAttempt> first_attempts_;
+  // What was committed at the first attempt of each write with a request ID.
+  std::map<std::tuple<GroupId, SessionId, SessionSeq>, Index> first_attempts_;
 };
 
 }  // namespace quorate::sim

@@ -17,7 +17,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "engine/effect.h"
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 #include "engine/record.h"
 #include "net/peer/frame.h"
 #include "sim/check/violation.h"

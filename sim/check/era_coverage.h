@@ -34,7 +34,7 @@ struct CreatedWrite {
   Version refreshed =
       {};  // of a refresh: the version of its entry. It repeats the write that has `version`
   bool is_retimed = false;  // its batch may have changed the expiry time after it put the value
-  std::string seen = {};    // empty below cluster version 6
+  std::string seen = {};
 
   bool is_put() const { return dot != OriginAt{} && refreshed == Version{}; }
   // Whether it loses to the other one.

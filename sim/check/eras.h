@@ -44,7 +44,7 @@
 #include "engine/effect.h"
 #include "engine/eventual/token.h"
 #include "engine/input.h"
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 #include "engine/record.h"
 #include "sim/check/era_coverage.h"
 #include "sim/check/eventual_txns.h"
@@ -168,7 +168,7 @@ class Eras {
   void OnState(NodeId node, EraId era, const VersionVector& merged, Index applied, Digest state);
   // A state machine that has merged so much, and applied all that was committed, answers a query so. Rows that were to be
   // over by `date_ms` are, by what is committed.
-  void OnShown(NodeId node, EraId era, const Query& query, const KvReply& reply,
+  void OnShown(NodeId node, EraId era, Payload query, const KvReply& reply,
                const VersionVector& merged, std::uint64_t date_ms = 0);
   // The run is over.
   void OnEnd();
@@ -231,12 +231,6 @@ class Eras {
     std::size_t copies;
     bool needs_quorum = false;
   };
-  // A plain put as a node was asked for it: key and value. One that it was asked for once tells whose entry is whose.
-  using Asking = std::tuple<NodeId, std::string, std::string>;
-  struct Fate {
-    std::uint64_t asked = 0;  // times
-    bool refused = false;     // certainly not applied
-  };
   struct Group {
     Index began;  // 0: with the namespace
     std::optional<Index> ended;
@@ -260,7 +254,6 @@ class Eras {
     std::uint64_t latest_date_ms = 0;  // or by then at some node
     std::vector<Acked> acked;
     VersionVector acked_by_majority;
-    std::map<Asking, Fate> puts;
   };
   struct Written {  // to a node's disk, and not durable yet
     PersistSeq seq;
@@ -273,6 +266,7 @@ class Eras {
     EraId era;
     VersionVector floor;  // what a quorum read is owed
     std::uint64_t date_ms = 0;
+    Check check_of_rows = Check::kEventualResult;
   };
   struct Skipped {  // entries that a node's log does not have, nor its map
     OriginSeq from;
@@ -316,8 +310,6 @@ class Eras {
   bool IsOnSomeDisk(EraId era, OriginAt dot) const;
   // After a member has left.
   void CheckHandover(EraId era);
-  void CheckRows(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
-                 const VersionVector& seen, Index applied);
   void OnRepair(NodeId id, const RepairOrigin& repair);
   void OnSkip(NodeId node, PersistSeq seq, const DropOriginPrefix& prefix);
   // Held by a majority of voters: all that any node has ever dropped of the era.
@@ -326,8 +318,6 @@ class Eras {
   const EraId* Latest(GroupId group) const;
   void GiveUp(Group& group, WriterId origin, OriginSeq from);
   void MarkRetimed(NodeId node, GroupId number, const Payload& command, const Outcome& outcome);
-  void OnRefused(NodeId node, const Asked& asked);
-  static std::optional<Asking> PutBy(NodeId node, const ClientRequest& request);
   void CheckWrite(Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                   const VersionVector& seen);
   void CheckTxnWrites(Group& group, NodeId node, const Asked& asked, const KvReply& reply,

@@ -3,26 +3,18 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
-#include "engine/kv/v1/command_view.h"
+#include "engine/kv/txn.h"
 #include "sim/check/eras.h"
 #include "sim/check/eras_show.h"
-#include "sim/history/old_commands.h"
+#include "sim/history/call_text.h"
 
 namespace quorate::sim {
-
-std::optional<Eras::Asking> Eras::PutBy(NodeId node, const ClientRequest& request) {
-  if (request.kind != RequestKind::kWrite) return std::nullopt;
-  const std::optional<KeyTxn> txn = DecodeKeyTxn(request.payload.bytes());
-  if (!txn || txn->form != KeyTxn::Form::kPut) return std::nullopt;
-  return Asking(node, txn->writes.front().key, *txn->writes.front().value);
-}
 
 void Eras::OnRequest(NodeId node, const ClientRequest& request) {
   const EraId* latest = Latest(request.group);
   if (latest == nullptr) return OnWriteBeforeEra(node, request);
   nodes_[node].early_writes.erase(request.id);  // of an earlier boot
   Group& group = groups_.at(*latest);
-  if (const auto put = PutBy(node, request)) ++group.puts[*put].asked;
   nodes_[node].asked.insert_or_assign(request.id, Asked{request, *latest, group.acked_by_majority});
 }
 
@@ -49,25 +41,6 @@ void Eras::MarkRetimed(NodeId node, GroupId number, const Payload& command,
   }
 }
 
-void Eras::OnRefused(NodeId node, const Asked& asked) {
-  const auto put = PutBy(node, asked.request);
-  if (!put) return;
-  Group& group = groups_.at(asked.era);
-  Fate& fate = group.puts[*put];
-  fate.refused = true;
-  const auto& [at, key, value] = *put;
-  const auto writes = group.writes.find(key);
-  if (fate.asked != 1 || writes == group.writes.end()) return;
-  for (const Write& write : writes->second) {
-    if (!write.is_put()) continue;
-    const bool same = write.value == value && group.makers.at(write.dot.origin) == node;
-    verdicts_.Expect(Check::kTruthfulFail, !same, [&] {
-      return absl::StrCat(Where(node, asked.era), "refuses a write that exists as ",
-                          Show(write.dot));
-    });
-  }
-}
-
 void Eras::OnQuery(NodeId id, RequestId request, std::uint64_t date_ms) {
   Node& node = nodes_[id];
   const auto asked = node.asked.find(request);
@@ -86,7 +59,6 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   if (found == node.asked.end()) return;
   Asked asked = std::move(found->second);
   node.asked.erase(found);
-  if (outcome.kind == OutcomeKind::kNotApplied) OnRefused(id, asked);
   if (outcome.kind != OutcomeKind::kDone) return;
   // A later strong era served it. RequestCheck checks its place in the log.
   if (outcome.token.empty() && outcome.serial != Index()) return;
@@ -168,25 +140,8 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
                         " disks; the client requested ", copies.value());
   });
   const Stamp stamp = log->second[dot.seq.value() - 1].stamp;
-  const Version version{number.era, stamp.value(), dot.origin.origin.value()};
   CheckTxnWrites(group, id, asked, reply, dot);
-  // What was asked is what stands in the entry.
-  const KeyTxn command = DecodeKeyTxn(asked.request.payload.bytes()).value_or(KeyTxn{});
-  std::map<std::string, std::pair<std::optional<std::string>, std::uint64_t>> wanted;
-  for (const auto& [key, value, expiry_ms] : command.writes)
-    wanted[key] = {value, value ? expiry_ms : 0};
-  for (const auto& each : wanted) {
-    const auto writes = group.writes.find(each.first);
-    const bool stands =
-        writes != group.writes.end() &&
-        std::any_of(writes->second.begin(), writes->second.end(), [&](const Write& write) {
-          return write.dot == dot && std::pair(write.value, write.expiry_ms) == each.second;
-        });
-    verdicts_.Expect(Check::kFate, stands, [&] {
-      return absl::StrCat(where(), "acknowledges ", Show(each.second.first), " at ", each.first,
-                          " as ", Show(dot), ", which does not contain it");
-    });
-  }
+  std::set<std::string> wanted;
   Token brought;
   DecodeToken(asked.request.group, asked.request.token.bytes(), brought);
   brought.seen = brought.era == number.era ? OwedToClient(number, brought.seen) : VersionVector();
@@ -196,12 +151,12 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
     for (const Txn& txn : batch.txns) {
       const TxnShape shape = ShapeOf(txn);
       for (const std::string& key : shape.keys) {
-        if (shape.is_blind) wanted.try_emplace(key);
+        if (shape.is_blind) wanted.insert(key);
       }
     }
   }
-  for (const auto& each : wanted) {
-    const auto writes = group.writes.find(each.first);
+  for (const std::string& key : wanted) {
+    const auto writes = group.writes.find(key);
     if (writes == group.writes.end()) continue;
     const auto own = std::find_if(writes->second.begin(), writes->second.end(),
                                   [&](const Write& write) { return write.dot == dot; });
@@ -213,11 +168,6 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
                             ", whose client had seen it");
       });
     }
-  }
-  for (const ReplyRow& row : reply.rows) {
-    verdicts_.Expect(Check::kFate, row.version == Version{} || row.version == version, [&] {
-      return absl::StrCat(where(), "returns a different version from that of ", Show(dot));
-    });
   }
   verdicts_.Expect(Check::kSeenIsShown, seen.Covers(brought.seen), [&] {
     return absl::StrCat(where(), "answers a client that has seen ", Render(brought.seen), " with ",
@@ -302,14 +252,13 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
       (reads_rows && IsSpoiled(id, asked.era.group)) || IsRightReplyToWrites(batch, reply, entry),
       [&] {
         return absl::StrCat(Where(id, asked.era), "the reply ", Render(reply), " or the entry ",
-                            Show(dot), " does not follow from ",
-                            Render(Command(Transactions{std::string(*bytes)})));
+                            Show(dot), " does not follow from ", RenderTransactions(*bytes));
       });
 }
 
 void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
                          const VersionVector& seen, Index applied) {
-  const std::string bytes(*TxnBatchOf(asked.request.payload.bytes()));
+  const std::string_view bytes = TxnBatchOf(asked.request.payload.bytes()).value_or("");
   TxnBatch batch;
   if (!DecodeTxnBatch(bytes, batch)) return;
   const auto writes_rows = [](const Txn& txn) { return ShapeOf(txn).writes; };
@@ -332,12 +281,12 @@ void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, cons
       merged.rows[key] = {*latest->value, latest->version, latest->expiry_ms};
     if (latest == nullptr || latest->value || latest->dot == OriginAt{}) ++merged.max_stored_keys;
   }
-  verdicts_.Expect(Check::kEventualResult, IsRightReplyToReads(batch, reply, merged, limits_), [&] {
+  verdicts_.Expect(asked.check_of_rows, IsRightReplyToReads(batch, reply, merged, limits_), [&] {
     std::string rows;
     for (const auto& [key, row] : merged.rows) rows += " " + ShowRow(key, row);
-    return absl::StrCat(Where(id, asked.era), "answers ", Render(Query(Transactions{bytes})),
-                        " with ", Render(reply), "; expected it to follow from the merge of ",
-                        Render(seen), ":", rows.empty() ? " no rows" : rows);
+    return absl::StrCat(Where(id, asked.era), "answers ", RenderTransactions(bytes), " with ",
+                        Render(reply), "; expected it to follow from the merge of ", Render(seen),
+                        ":", rows.empty() ? " no rows" : rows);
   });
 }
 
@@ -430,102 +379,27 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   verdicts_.Expect(Check::kShownIsDurable, group.ended || durable.Covers(seen), [&] {
     return absl::StrCat(where(), "shows ", Render(seen), ", its disk holds ", Render(durable));
   });
-  if (group.restored.empty()) return CheckRows(group, id, asked, reply, seen, Index());
+  if (group.restored.empty()) return CheckTxnReads(group, id, asked, reply, seen, Index());
   // The reply does not say which removals its node had applied.
   const Verdicts before = verdicts_;
   std::vector<Index> removals = group.coverage.Removals();
   removals.insert(removals.begin(), Index());
   for (auto applied = removals.rbegin(); applied != removals.rend(); ++applied) {
     verdicts_ = before;
-    CheckRows(group, id, asked, reply, seen, *applied);
+    CheckTxnReads(group, id, asked, reply, seen, *applied);
     if (!verdicts_.found() && verdicts_.passed_over() == before.passed_over()) return;
   }
 }
 
-void Eras::CheckRows(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
-                     const VersionVector& seen, Index applied) {
-  const auto where = [&] { return Where(id, asked.era); };
-  if (TxnBatchOf(asked.request.payload.bytes()))
-    return CheckTxnReads(group, id, asked, reply, seen, applied);
-  if (reply.status != ReplyStatus::kOk && reply.status != ReplyStatus::kNotFound) return;
-  const absl::StatusOr<Query> query = DecodeQuery(asked.request.payload.bytes());
-  if (!query.ok()) return;
-  // Rows that are over by this date must not be there, those that are by the other one need not: what was let go of is over,
-  // and how far this node had got with that is not known.
-  const std::uint64_t date_ms = std::max(asked.date_ms, group.date_ms);
-  const std::uint64_t latest_ms = std::max(date_ms, group.latest_date_ms);
-  for (const ReplyRow& row : reply.rows) {
-    verdicts_.Expect(Check::kOverStaysOver, row.expiry_ms == 0 || row.expiry_ms > date_ms, [&] {
-      return absl::StrCat(where(), "shows ", row.key, ", which has expired: the time is ", date_ms);
-    });
-  }
-  const auto shown = [&](const Write* winner, std::uint64_t by_ms) {
-    return winner != nullptr && (winner->expiry_ms == 0 || winner->expiry_ms > by_ms);
-  };
-  // What must be there, in order, but for what is over at some node.
-  std::vector<std::pair<std::string, const Write*>> due;
-  if (const auto* get = std::get_if<Get>(&*query)) {
-    const auto writes = group.writes.find(get->key);
-    const Write* winner =
-        writes == group.writes.end() ? nullptr : Winner(group, *writes, seen, applied);
-    const bool absent = reply.rows.size() == 1 && reply.rows.front().version == Version{};
-    if (!shown(winner, date_ms) || (absent && !shown(winner, latest_ms))) winner = nullptr;
-    due.emplace_back(get->key, winner);
-  } else {
-    const Range& range = std::get<Range>(*query);
-    for (auto at = group.writes.lower_bound(range.from); at != group.writes.end(); ++at) {
-      if (!range.to.empty() && at->first >= range.to) break;
-      const Write* winner = Winner(group, *at, seen, applied);
-      const bool told = std::any_of(reply.rows.begin(), reply.rows.end(),
-                                    [&](const ReplyRow& row) { return row.key == at->first; });
-      if (shown(winner, told ? date_ms : latest_ms)) due.emplace_back(at->first, winner);
-    }
-  }
-  // Row `i` of the reply against row `i` of the merge.
-  const auto expect = [&](bool holds, std::size_t i) {
-    return verdicts_.Expect(Check::kMergeOfVector, holds, [&] {
-      const std::string end = "no further row";
-      return absl::StrCat(
-          where(), "at ", Render(seen), " shows ",
-          i < reply.rows.size() ? ShowRow(reply.rows[i].key, reply.rows[i])
-          : reply.continuation  ? "more from " + RenderBytes(*reply.continuation)
-                                : end,
-          "; expected from the merge of these entries: ",
-          i < due.size()
-              ? ShowRow(due[i].first, due[i].second != nullptr ? *due[i].second : Write{})
-              : end);
-    });
-  };
-  const std::size_t common = std::min(reply.rows.size(), due.size());
-  for (std::size_t i = 0; i < common; ++i) {
-    const ReplyRow& row = reply.rows[i];
-    const Write* winner = due[i].second;
-    const bool same = row.key == due[i].first &&
-                      row.version == (winner == nullptr ? Version{} : winner->version) &&
-                      row.value == (winner == nullptr ? std::nullopt : winner->value) &&
-                      row.expiry_ms == (winner == nullptr ? 0 : winner->expiry_ms);
-    if (!expect(same, i)) return;
-  }
-  if (!expect(reply.rows.size() <= due.size(), common)) return;
-  const std::string next = reply.rows.size() < due.size() ? due[reply.rows.size()].first : "";
-  const std::string from = reply.continuation.value_or("");
-  if (from == next) return;
-  // Or it ends at something that was deleted or is over, behind what it shows.
-  const auto gone = group.writes.find(from);
-  const bool stands =
-      gone != group.writes.end() && !shown(Winner(group, *gone, seen, applied), latest_ms) &&
-      (next.empty() || from < next) && (reply.rows.empty() || reply.rows.back().key < from);
-  expect(stands, common);
-}
-
-void Eras::OnShown(NodeId node, EraId era, const Query& query, const KvReply& reply,
+void Eras::OnShown(NodeId node, EraId era, Payload query, const KvReply& reply,
                    const VersionVector& merged, std::uint64_t date_ms) {
   Asked asked;
   asked.date_ms = date_ms;
   asked.era = era;
   asked.request.group = era.group;
   asked.request.kind = RequestKind::kStaleRead;
-  asked.request.payload = Payload(EncodeQuery(query));
+  asked.request.payload = std::move(query);
+  asked.check_of_rows = Check::kMergeOfVector;
   const Group& group = groups_.at(era);
   CheckRead(group, node, asked, reply, Expand(era, merged));
 }

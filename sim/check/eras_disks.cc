@@ -423,14 +423,6 @@ void Eras::Make(NodeId id, std::uint32_t era, Group& group, OriginAt dot,
     std::optional<std::string> value;
     group.expires = group.expires || write.expiry_ms != 0;
     if (write.value) value = std::string(*write.value);
-    if (value && !write.is_refresh) {
-      const auto put =
-          group.puts.find({group.makers.at(dot.origin), std::string(write.key), *value});
-      const bool refused = put != group.puts.end() && put->second.asked == 1 && put->second.refused;
-      verdicts_.Expect(Check::kTruthfulFail, !refused, [&] {
-        return Show(dot) + " exists, but was refused as certainly not applied";
-      });
-    }
     std::vector<Write>& writes_of_key = group.writes[std::string(write.key)];
     Write made{dot, version, std::move(value), write.replaced, write.expiry_ms};
     made.seen = write.seen;

@@ -5,8 +5,7 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/v1/command_view.h"
-#include "sim/history/old_commands.h"
+#include "engine/kv/txn.h"
 #include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
@@ -28,9 +27,8 @@ std::optional<WallTime> TimeToldBy(const Input& input) {
 }
 
 bool StartsTtl(const ClientRequest& request) {
-  const KeyTxn write = DecodeKeyTxn(request.payload.bytes()).value_or(KeyTxn{});
   TxnBatch batch;
-  if (!DecodeTxnBatch(write.encoded, batch)) return write.SetsExpiry();
+  if (!DecodeTxnBatch(TxnBatchOf(request.payload.bytes()).value_or(""), batch)) return false;
   return std::ranges::any_of(batch.txns, [](const Txn& txn) { return ShapeOf(txn).sets_expiry; });
 }
 
@@ -125,7 +123,6 @@ void ExpiryCheck::OnEffects(NodeId node, const Replica& replica, const Effects& 
       found->second.mode = raft->mode();
       found->second.applied = raft->applied();
       found->second.date_ms = query->date_ms;
-      found->second.is_durable = replica.cluster_version() >= kClusterVersion2;
     }
   }
 }
@@ -201,8 +198,7 @@ void ExpiryCheck::CheckStaysHidden(NodeId node, const Request& read, const Reply
   }
   Shown& shown = found->second;
   if (!row.value) {
-    if (read.is_durable && shown.expiry_ms <= read.date_ms && !shown.hidden_since)
-      shown.hidden_since = ++count_;
+    if (shown.expiry_ms <= read.date_ms && !shown.hidden_since) shown.hidden_since = ++count_;
     return;
   }
   const bool was_hidden =

@@ -15,7 +15,7 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 #include "engine/replica.h"
 #include "sim/check/violation.h"
 
@@ -55,7 +55,6 @@ class ExpiryCheck {
     std::optional<ModeState> mode = {};
     Index applied = {};
     std::uint64_t date_ms = 0;
-    bool is_durable = false;  // the cluster version lets the node write its time down
   };
   struct Process {
     std::optional<Offset> first;  // when it became verified

@@ -409,11 +409,11 @@ constexpr CheckRow kCheckRows[] = {
     // ## Cluster version
     {Check::kVersionComesFirst, "VER-1",
      "nothing that needs a cluster version is written or forwarded before that version is "
-     "committed",
+     "committed, and a cluster's first entry is a version",
      "a node used a feature before the cluster version allowed it"},
     {Check::kVersionIsSupported, "VER-2",
      "a cluster version is logged only while every member is connected to the leader and supports "
-     "it",
+     "it; a cluster's first entry needs only the connected founders, if they are a majority",
      "the cluster version was raised while a member was unreachable or did not support it"},
 
     // ## Connections and transactions
@@ -537,7 +537,7 @@ constexpr CheckRow kCheckRows[] = {
      "back, and a quorum read rests on reports that were requested after it arrived",
      "an eventual replica's clock or reads went back, or a quorum read used old reports"},
     {Check::kSealRules, "STEP-7",
-     "from cluster version 7 on, a boot writes only to its own log, only superseded logs are "
+     "a boot writes only to its own log, only superseded logs are "
      "sealed, only covered entries are compacted, and only a restore has all logs merged again",
      "a node broke a rule for writing, sealing or compacting origin logs"},
     {Check::kRepairRules, "STEP-8",

@@ -93,8 +93,7 @@ void Invariants::OnStep(NodeId id, const Replica& replica, const Input* input,
   }
   OnStepViews(id, std::span(views.data(), count), ViewOf(replica), input, effects);
   const auto* const requests = std::get_if<ClientRequests>(input);
-  if (requests != nullptr && parts_->late_writes.is_used() &&
-      replica.cluster_version() >= kClusterVersion7) {
+  if (requests != nullptr && parts_->late_writes.is_used()) {
     for (const ClientRequest& request : requests->requests) {
       if (const Raft* const raft = replica.group(request.group))
         parts_->own_writes.OnRequest(id, request, raft->applied());

@@ -24,7 +24,7 @@ class LagCheck::Ledger {
       member = {.written = member.written};
       for (auto& [peer, other] : era.members) {
         other.owed.erase(node);
-        if (peer != node && processes_[peer].relays) member.owed[peer] = other.heard;
+        if (peer != node) member.owed[peer] = other.heard;
       }
     }
   }
@@ -37,7 +37,6 @@ class LagCheck::Ledger {
     }
     if (eras_.empty()) return;
     Process& process = processes_[replica.self()];
-    process.relays = replica.cluster_version() >= kClusterVersion6;
     if (const auto* const frame = std::get_if<FrameReceived>(&input))
       OnFrame(replica, *frame, now.mono, eras);
     for (const GroupId group : replica.touched()) FollowMembers(replica, group);
@@ -69,7 +68,6 @@ class LagCheck::Ledger {
   struct Process {
     MonoTime booted_at = {};
     MonoTime check_at = {};
-    bool relays = false;
     std::map<NodeId, MonoTime> heard_at = {};
   };
   struct Bounds {

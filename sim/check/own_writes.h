@@ -22,7 +22,7 @@ class OwnWritesCheck {
  public:
   OwnWritesCheck(Verdicts& verdicts, LateWriteCheck& late) : verdicts_(verdicts), late_(late) {}
 
-  // A write that the node's engine has received, while it had applied this index at cluster version 7.
+  // A write that the node's engine has received, while it had applied this index.
   void OnRequest(NodeId node, const ClientRequest& request, Index applied);
   void OnReply(NodeId node, RequestId id);
   void OnCrash(NodeId node);

@@ -41,8 +41,7 @@ void ProcedureCheck::CheckNotStarved(const SubmittedRequest& submitted,
   const ConnectionRequest& request = submitted.request;
   // It may wait twice for a claim, and for some slow procedures.
   if (!request.is_procedure() || Duration{request.span_ns} > kQuickProcedure ||
-      timeout_ < election_timeout_ * 6 || longest_ > timeout_ / 4 || submitted.is_below_version3 ||
-      !submitted.is_clock_verified)
+      timeout_ < election_timeout_ * 6 || longest_ > timeout_ / 4 || !submitted.is_clock_verified)
     return;
   const auto was_served = [&](bool writes) {
     const auto served = served_.find({submitted.node, submitted.group, writes});

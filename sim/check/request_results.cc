@@ -45,49 +45,8 @@ TxnResult WithoutEvicted(TxnResult result) {
   return result;
 }
 
-// The reply to an older command tells a version only through the rows that it has stored.
-void ForgetVersion(Index serial, TxnResult& result) {
-  for (OpResult& op : result.results) {
-    if (op.version.ord == serial.value()) op.version = {};
-  }
-}
-
 TxnClock StartOf(const service::Result& result) {
   return {result.started_ms, result.clock.offset_ms};
-}
-
-// Start times before, between and after the absolute expiry times of a transaction's puts.
-void AddDistinctStarts(const Txn& txn, std::int64_t offset_ms, std::vector<std::uint64_t>& starts) {
-  starts.insert(starts.end(), {0, std::numeric_limits<std::int64_t>::max()});
-  for (const auto branch :
-       {std::span<const TxnOp>(txn.then), std::span<const TxnOp>(txn.otherwise)}) {
-    for (const TxnOp& op : branch) {
-      const auto* const put = std::get_if<PutOp>(&op);
-      if (put == nullptr || !put->ttl.has_time()) continue;
-      const std::int64_t offset = put->ttl.kind == Ttl::Kind::kUnixTime ? offset_ms : 0;
-      starts.push_back(static_cast<std::uint64_t>(put->ttl.ms) +
-                       static_cast<std::uint64_t>(offset));
-    }
-  }
-}
-
-KeyWrite AsKeyWrite(const std::string& key, const std::optional<ModelRow>& row) {
-  return row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key, std::nullopt};
-}
-
-// The earliest and the latest place at which a transaction with the writes `own` can end. Equal writes cannot be told
-// apart: every put of a key that has already expired is logged as the same delete.
-std::pair<std::size_t, std::size_t> PossiblePlaces(const std::vector<KeyWrite>& writes,
-                                                   const std::set<std::size_t>& own) {
-  std::ptrdiff_t earliest = 0;
-  std::ptrdiff_t latest = 0;
-  for (const std::size_t i : own) {
-    const auto first = std::find(writes.begin(), writes.end(), writes[i]);
-    const auto last = std::find(writes.rbegin(), writes.rend(), writes[i]);
-    earliest = std::max(earliest, first - writes.begin());
-    latest = std::max(latest, writes.rend() - last - 1);
-  }
-  return {static_cast<std::size_t>(earliest), static_cast<std::size_t>(latest)};
 }
 
 }  // namespace
@@ -107,7 +66,7 @@ bool ResultCheck::Expect(Check check, bool holds, const Case& c, const char* wha
   return holds;
 }
 
-void ResultCheck::Settle(const Case& c, const WriteFate& fate) {
+void ResultCheck::Settle(const Case& c, WriteFate fate) {
   if (c.shape.writes && !c.submitted.id) ledger_.OnSettled(c.submitted.group, c.txn, fate);
 }
 
@@ -170,7 +129,7 @@ std::optional<SerialPoint> ResultCheck::LocateStrong(const Case& c) {
   } else if (!c.shape.writes) {
     point = StrongRead(c, *model);
   } else {
-    point = StrongTxn(c, *model);
+    point = StrongTxn(c);
   }
   if (!point) return std::nullopt;
   point->era = model->StrongEraAt(serial);
@@ -183,7 +142,7 @@ std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
                                                         const ReferenceModel& model) {
   const auto& told = std::get<TxnResult>(c.result.body);
   if (!HasRun(told)) {
-    Settle(c, {});
+    Settle(c, WriteFate::kNoEffect);
     return std::nullopt;
   }
   const auto [run, place] = c.submitted.last_run();
@@ -198,8 +157,7 @@ std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
   if (!Expect(Check::kResultOfModel, is_right, c,
               "the state at that index gives the procedure another result"))
     return std::nullopt;
-  Settle(c,
-         {effect.has_changed[place] ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
+  Settle(c, {effect.has_changed[place] ? WriteFate::kTransaction : WriteFate::kNoEffect});
   const Revision after = model.RevisionAt(serial);
   if (!is_logged || logged->revision_before == after) return PointOfRevision(after, after);
   return PointOfRevision(logged->revision_before, after, place);
@@ -220,36 +178,12 @@ std::optional<SerialPoint> ResultCheck::StrongRead(const Case& c, const Referenc
   return point;
 }
 
-std::optional<SerialPoint> ResultCheck::StrongTxn(const Case& c, const ReferenceModel& model) {
+std::optional<SerialPoint> ResultCheck::StrongTxn(const Case& c) {
   const auto& told = std::get<TxnResult>(c.result.body);
   // The serial-point check knows the rules of sessions.
   if (c.submitted.id && told.status == ReplyStatus::kSessionUnknown) return std::nullopt;
   std::optional<SerialPoint> point = MatchLogged(c, told);
   if (point) CheckShownVersion(c, told);
-  const bool may_be_older =
-      c.submitted.is_below_version3 ||
-      (c.submitted.is_below_version4 && (c.shape.needs_version4 || c.submitted.id));
-  if (!point && may_be_older) {
-    const auto is_delete = [](const TxnOp& op) { return std::holds_alternative<DeleteOp>(op); };
-    if (c.txn.compares.empty() && c.txn.then.size() > limits_.max_batch_operations &&
-        std::all_of(c.txn.then.begin(), c.txn.then.end(), is_delete))
-      return std::nullopt;
-    if (!HasRun(told)) {  // refused by the limits of older commands
-      Settle(c, {});
-      return std::nullopt;
-    }
-    // An older command has no clock. Whether its expiry time had passed was decided by the attempt that was logged.
-    std::vector<std::uint64_t> starts = {c.result.started_ms};
-    if (c.submitted.has_other_attempts && !c.shape.has_relative_ttl)
-      AddDistinctStarts(c.txn, c.result.clock.offset_ms, starts);
-    service::Result attempt = c.result;
-    const Case of_attempt{c.submitted, attempt, c.txn, c.shape};
-    for (const std::uint64_t start : starts) {
-      attempt.started_ms = start;
-      if (!point) point = MatchOlderCommand(of_attempt, told, model);
-      if (!point) point = MatchNoEffect(of_attempt, told, model);
-    }
-  }
   Expect(Check::kResultOfModel, point.has_value(), c, "nothing at that index gives this result");
   return point;
 }
@@ -276,11 +210,10 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
   TxnBatch batch;
   std::vector<TxnResult> results;
   if (logged == nullptr || serial <= c.submitted.committed ||
-      !DecodeTxnBatch(logged->command.encoded, batch) ||
-      !DecodeTxnResults(logged->reply.results, results))
+      !DecodeTxnBatch(logged->batch, batch) || !DecodeTxnResults(logged->reply.results, results))
     return std::nullopt;
   std::optional<SerialPoint> point;
-  std::optional<WriteFate::Kind> fate;
+  std::optional<WriteFate> fate;
   for (std::size_t i = 0; i < results.size(); ++i) {
     TxnResult expected = results[i];
     if (logged->results_were_evicted && c.submitted.id &&
@@ -298,98 +231,17 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
     point->last_position = candidate.position;
     if (fate) continue;
     if (before == results[i].revision) {
-      fate = WriteFate::Kind::kNoEffect;
+      fate = WriteFate::kNoEffect;
     } else if (c.submitted.id || logged->claimed.insert(i).second) {
-      fate = WriteFate::Kind::kTransaction;
+      fate = WriteFate::kTransaction;
     }
   }
   if (!fate) return std::nullopt;
   if (c.shape.has_relative_ttl)
     Expect(Check::kTtlStart, batch.clock.now_ms == c.result.started_ms, c,
            "its entry has another start time");
-  Settle(c, {*fate});
+  Settle(c, *fate);
   return point;
-}
-
-std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const TxnResult& told,
-                                                          const ReferenceModel& model) {
-  const Index serial = c.result.outcome.serial;
-  LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
-  if (logged == nullptr) return std::nullopt;
-  const std::vector<KeyWrite> writes = WritesOf(*logged);
-  if (writes.empty() || serial <= c.submitted.committed) return std::nullopt;
-  const ModelRows rows = model.RowsFor(c.txn, Index(serial.value() - 1));
-  ModelTxn expected = RunReferenceTxn(
-      c.txn, rows,
-      {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value(), 0}});
-  expected.result.revision = logged->reply.revision;
-  if (std::ranges::none_of(writes, [](const KeyWrite& write) { return write.value.has_value(); }))
-    ForgetVersion(serial, expected.result);
-  if (told != expected.result &&
-      (!logged->results_were_evicted || told != WithoutEvicted(expected.result)))
-    return std::nullopt;
-  std::set<std::size_t> own;
-  for (const auto& [key, row] : expected.writes) {
-    std::size_t i = 0;
-    while (i < writes.size() &&
-           (writes[i] != AsKeyWrite(key, row) || (logged->claimed.contains(i) && !c.submitted.id)))
-      ++i;
-    if (i < writes.size()) own.insert(i);
-    if (i == writes.size() && (row || rows.contains(key))) return std::nullopt;
-  }
-  // A batch without conditions holds the puts of several transactions, one write for each.
-  const bool is_shared = !logged->command.has_one_key() && logged->command.compares.empty();
-  std::set<std::string> keys;
-  for (const KeyWrite& write : writes) keys.insert(write.key);
-  if (own.empty() || (!is_shared && own.size() != keys.size())) return std::nullopt;
-  WriteFate fate{WriteFate::Kind::kOlderCommand};
-  for (const KeyWrite& write : writes) fate.keys.push_back(write.key);
-  if (is_shared) fate.keys = c.shape.keys;
-  const auto [earliest, latest] = PossiblePlaces(writes, own);
-  SerialPoint point = PointOfRevision(logged->revision_before, logged->reply.revision, earliest);
-  point.last_position.second = latest;
-  // A transaction that changes nothing just after this entry has the same result. The entry may be another one's.
-  if (HasNoEffect(c, told, model)) {
-    point.last_position =
-        std::max(point.last_position, PointOfRevision(told.revision, told.revision).position);
-  } else {
-    logged->claimed.insert(own.begin(), own.end());
-  }
-  Settle(c, fate);
-  return point;
-}
-
-std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnResult& told,
-                                                      const ReferenceModel& model) {
-  if (!HasNoEffect(c, told, model)) return std::nullopt;
-  Settle(c, {});
-  return PointOfRevision(told.revision, told.revision);
-}
-
-// A transaction that changes nothing may have been decided by its read, or by a command that was refused.
-bool ResultCheck::HasNoEffect(const Case& c, const TxnResult& told, const ReferenceModel& model) {
-  const Index serial = c.result.outcome.serial;
-  const ModelRows rows = model.RowsFor(c.txn, serial);
-  ModelTxn expected = RunReferenceTxn(
-      c.txn, rows,
-      {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value() + 1, 0}});
-  expected.result.revision = model.RevisionAt(serial);
-  const auto changes = [&](const auto& write) {
-    return write.second || rows.contains(write.first);
-  };
-  const LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
-  const bool is_evicted =
-      logged != nullptr && logged->results_were_evicted && told == WithoutEvicted(expected.result);
-  ForgetVersion(Next(serial), expected.result);
-  // The refusal of an older batch leaves out a value above max_range_bytes, and so does not tell its length.
-  if (logged != nullptr && logged->command.form == KeyTxn::Form::kBatch &&
-      logged->reply.status == ReplyStatus::kConditionFailed) {
-    for (OpResult& op : expected.result.results) {
-      if (!op.value && std::cmp_greater(op.number, limits_.max_range_bytes)) op.number = 0;
-    }
-  }
-  return (told == expected.result || is_evicted) &&
-         std::none_of(expected.writes.begin(), expected.writes.end(), changes);
 }
 
 // ---- eventual eras -------------------------------------------------------------------------------------
@@ -422,7 +274,7 @@ std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token&
 }
 
 std::optional<SerialPoint> ResultCheck::EventualProcedure(const Case& c, const Token& token) {
-  Settle(c, {});
+  Settle(c, WriteFate::kNoEffect);
   if (!HasRun(std::get<TxnResult>(c.result.body))) return std::nullopt;
   const auto [run, place] = c.submitted.last_run();
   const RoundRun::Member& own = run->members[place];
@@ -442,7 +294,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
   const EraId era{c.submitted.group, token.era};
   const auto* const told = std::get_if<TxnResult>(&c.result.body);
   if (told != nullptr && !HasRun(*told)) {
-    Settle(c, {});
+    Settle(c, WriteFate::kNoEffect);
     return std::nullopt;
   }
   const std::optional<OriginAt> dot = eras_.DotOf(era, c.submitted.node, token.seen);
@@ -475,7 +327,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
       Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms || is_by_earlier_clock(key), c,
              "its entry has another expiry time");
   }
-  Settle(c, {WriteFate::Kind::kEventual});
+  Settle(c, WriteFate::kEventual);
   return point;
 }
 

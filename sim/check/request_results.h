@@ -2,13 +2,11 @@
 //
 // Model: a strong result names a log index. A read must equal the model's answer there, unless it was part of a
 //   sequence and so of that entry. A write must be a transaction of
-//   that entry, with the model's result for it; below cluster version 4 it may instead be an older command that wrote
-//   what the transaction would have. Together with real time this is strict serializability in the order of the log.
+//   that entry, with the model's result for it. Together with real time this is strict serializability in the order of the log.
 //   An eventual result names the entries that it saw, or the one that it created.
 // Reported ids: CONN-1 a strong result that is not the model's · CONN-2 a serial point before the request · CONN-5 the
 //   first of these for a transaction with watched keys · CONN-6 an eventual result that the entries do not explain ·
 //   CONN-7 a relative TTL that does not count from a time within the request.
-// Not checked: a delete that runs in parts below cluster version 3, which is not atomic.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -31,9 +29,8 @@ struct SubmittedRequest {
   NodeId node;
   GroupId group;
   std::optional<Token> at_least = {};
-  bool is_below_version3 = false;  // at its node, when it was submitted
-  MonoTime timeout_at = {};        // on the node's clock
-  Index committed = {};            // in the cluster, when it was submitted
+  MonoTime timeout_at = {};  // on the node's clock
+  Index committed = {};      // in the cluster, when it was submitted
   // The node's cluster time while it was pending.
   std::uint64_t earliest_ms = 0;
   std::uint64_t latest_ms = 0;
@@ -42,10 +39,8 @@ struct SubmittedRequest {
   // Of a procedure: its latest run, and its place in that round.
   std::function<std::pair<const RoundRun*, std::size_t>()> last_run = {};
 
-  // With a request ID, `committed` and the versions are of its first attempt.
+  // With a request ID, `committed` is of its first attempt.
   std::optional<service::WriteId> id = {};
-  bool is_below_version4 = false;
-  bool has_other_attempts = false;
   bool is_clock_verified = false;  // at its node, when it was submitted
   std::uint64_t number = 0;        // from ProcedureCheck
   std::uint64_t event = 0;         // at which it was submitted
@@ -74,8 +69,8 @@ struct SerialPoint {
 class ResultCheck {
  public:
   ResultCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
-              WriteLedger& ledger, const KvLimits& limits)
-      : verdicts_(verdicts), serial_(serial), eras_(eras), ledger_(ledger), limits_(limits) {}
+              WriteLedger& ledger)
+      : verdicts_(verdicts), serial_(serial), eras_(eras), ledger_(ledger) {}
 
   // Settles a write in the ledger. nullopt: the result is wrong, had no effect, or cannot be checked.
   // Requires: it is done, and the request has at least one operation.
@@ -94,25 +89,19 @@ class ResultCheck {
   std::optional<SerialPoint> StrongProcedure(const Case& c, const ReferenceModel& model);
   std::optional<SerialPoint> EventualProcedure(const Case& c, const Token& token);
   std::optional<SerialPoint> StrongRead(const Case& c, const ReferenceModel& model);
-  std::optional<SerialPoint> StrongTxn(const Case& c, const ReferenceModel& model);
+  std::optional<SerialPoint> StrongTxn(const Case& c);
   std::optional<SerialPoint> MatchLogged(const Case& c, const TxnResult& told);
-  std::optional<SerialPoint> MatchOlderCommand(const Case& c, const TxnResult& told,
-                                               const ReferenceModel& model);
-  bool HasNoEffect(const Case& c, const TxnResult& told, const ReferenceModel& model);
-  std::optional<SerialPoint> MatchNoEffect(const Case& c, const TxnResult& told,
-                                           const ReferenceModel& model);
   std::optional<SerialPoint> EventualRead(const Case& c, const Token& token);
   std::optional<SerialPoint> EventualWrite(const Case& c, const Token& token);
   void CheckShownVersion(const Case& c, const TxnResult& told);
   // A write with a request ID has one permit for all attempts, and each may get the same result.
-  void Settle(const Case& c, const WriteFate& fate);
+  void Settle(const Case& c, WriteFate fate);
   bool Expect(Check check, bool holds, const Case& c, const char* what);
 
   Verdicts& verdicts_;
   const SerialChecker& serial_;
   const Eras& eras_;
   WriteLedger& ledger_;
-  const KvLimits limits_;
 };
 
 std::string Render(const service::Result& result);

@@ -33,16 +33,10 @@ struct Open {
 struct Group {
   explicit Group(const KvLimits& limits, Index start) : model(limits, start) {}
 
-  // Whether an entry with this command can come from only one operation. A node that translates a transaction may produce
-  // a batch that deletes any of its keys, for example from a put that has already expired.
+  // Whether an entry with this command can come from only one operation.
   bool HasOneSource(Digest command) const {
     const auto found = asked.find(command);
-    if (found == asked.end() || found->second != 1 || same_txn.contains(command)) return false;
-    const auto deletes = delete_batches.find(command);
-    const auto is_translated = [this](const KeyWrite& write) {
-      return translated_keys.contains(write.key);
-    };
-    return deletes == delete_batches.end() || !std::ranges::all_of(deletes->second, is_translated);
+    return found != asked.end() && found->second == 1 && !same_txn.contains(command);
   }
 
   ReferenceModel model;
@@ -52,9 +46,6 @@ struct Group {
   std::map<OpId, Open> open;
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
   absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
-  // Of these, the batches that only delete.
-  std::map<Digest, std::vector<KeyWrite>> delete_batches;
-  std::set<std::string> translated_keys;  // named by writes that a node may have translated
   absl::btree_map<Digest, Digest> commands_of_txns;
   // Commands that were sent as the same transaction as another, such as a delete and a batch with only that delete.
   std::set<Digest> same_txn;
@@ -134,12 +125,8 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
   const ReplyStatus status = effect.reply.status;
   if (status == ReplyStatus::kTooBig || status == ReplyStatus::kOverQuota)
     effects.AddTooBig(id, index);
-  // An optimistic write that conflicts has changed nothing. Its node starts it again, and may then refuse it.
-  const bool is_conflict =
-      status == ReplyStatus::kConditionFailed && effects.IsUntraceable(id, effect.command);
   // Content matters only for clients without a session, who asked for it before.
-  const auto asked = is_conflict ? group.asked.end() : group.asked.find(effect.command);
-  if (asked != group.asked.end()) effects.AddContent(id, effect.command, index);
+  if (group.asked.contains(effect.command)) effects.AddContent(id, effect.command, index);
   if (effect.session != SessionId(0)) {
     const CommittedEffects::Key key{id, effect.session, effect.seq};
     if (const auto before = effects.Find(key)) {
@@ -156,8 +143,7 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
                                    sim::At(index)));
     }
   }
-  if (!is_conflict && group.failed_content.contains(effect.command) &&
-      group.HasOneSource(effect.command)) {
+  if (group.failed_content.contains(effect.command) && group.HasOneSource(effect.command)) {
     verdicts.Report(
         Check::kTruthfulFail,
         absl::StrCat("a command that was refused as certainly not applied takes effect at ",
@@ -241,9 +227,7 @@ bool SerialChecker::State::IsOwnEntry(const Operation& op, const Open& open,
 
 void SerialChecker::State::CheckCommand(const Operation& op, const Open& open, Group& group) {
   const Index serial = op.completion->serial;
-  // Below cluster version 4, a read may decide a transaction that changes nothing.
-  const bool may_be_read = open.is_txn && ChangeOf(op) != Change::kSure;
-  if (may_be_read ? serial < open.shown : serial <= open.shown) {
+  if (serial <= open.shown) {
     verdicts.Report(Check::kSerialTime, absl::StrCat("a write at ", sim::At(serial),
                                                      ", but an earlier completed operation saw ",
                                                      sim::At(open.shown), ": ", Render(op)));
@@ -471,15 +455,6 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
 
 void SerialChecker::Exempt(GroupId group) { state_->At(group).exempt = true; }
 
-void SerialChecker::OnUntraceable(const Operation& operation, std::string_view txn) {
-  const KeyTxn* const command = std::get_if<KeyTxn>(&operation.call);
-  if (command == nullptr) return;
-  state_->effects.AddUntraceable(operation.group, ContentDigest(*command));
-  if (operation.group == kSystemGroup) return;
-  const std::vector<std::string> keys = ShapeOf(DecodedTxn(txn)).keys;
-  state_->At(operation.group).translated_keys.insert(keys.begin(), keys.end());
-}
-
 void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_view txn) {
   if (operation.group == kSystemGroup) return;
   Group& group = state_->At(operation.group);
@@ -488,8 +463,6 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
     const Digest content = ContentDigest(*command);
     ++group.asked[content];  // by a session, too: what it asks for may be the same words
     if (operation.session == SessionId(0)) open.command = content;
-    if (command->form == KeyTxn::Form::kBatch && !command->writes.empty() && !command->HasPuts())
-      group.delete_batches.try_emplace(content, command->writes);
     const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
     if (open.is_txn && first != content) {
       for (const Digest ambiguous : {first, content}) {

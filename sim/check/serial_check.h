@@ -82,8 +82,6 @@ class SerialChecker {
   // `txn`: the encoded transaction that it is sent as. The entry of such a write may hold others too, so its result is for
   // sim/check/request_results.h to check. Empty: the log holds its command.
   void OnInvoke(OpId id, const Operation& operation, std::string_view txn = {});
-  // A node may log its write as neither its transaction nor its command. `txn`: as for OnInvoke.
-  void OnUntraceable(const Operation& operation, std::string_view txn);
   void OnComplete(OpId id, const Operation& operation);
 
   // nullptr: nothing is known about the group's rows.

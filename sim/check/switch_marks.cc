@@ -5,7 +5,7 @@
 #include "engine/base/check.h"
 #include "engine/eventual/entry.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/v1/command_view.h"
+#include "engine/kv/txn.h"
 #include "engine/mode/switch.h"
 
 namespace quorate::sim {
@@ -110,27 +110,18 @@ void SwitchMarks::OnApply(NodeId node, GroupId group, Index at, const Entry& ent
 
 void SwitchMarks::NoteDeletes(Place& place, const Entry& entry) const {
   Envelope envelope;
-  CommandView command;
-  if (!DecodeEnvelope(entry, envelope) || !DecodeCommandView(envelope.command, command)) return;
-  const auto note = [&](std::string_view key, bool deletes) {
-    if (deletes) {
-      place.deleted[std::string(key)] = place.era;
-    } else {
-      place.deleted.erase(std::string(key));
-    }
-  };
-  if (TxnBatch batch;
-      command.tag == CommandTag::kTransactions && DecodeTxnBatch(command.value, batch)) {
-    for (const Txn& txn : batch.txns) {
-      for (const TxnOp& op : txn.then) {
-        if (const auto* const put = std::get_if<PutOp>(&op)) note(put->key, false);
-        if (const auto* const erase = std::get_if<DeleteOp>(&op)) note(erase->key, true);
-      }
-    }
+  TxnBatch batch;
+  if (!DecodeEnvelope(entry, envelope) ||
+      !DecodeTxnBatch(TxnBatchOf(envelope.command).value_or(""), batch))
     return;
+  for (const Txn& txn : batch.txns) {
+    for (const TxnOp& op : txn.then) {
+      if (const auto* const put = std::get_if<PutOp>(&op))
+        place.deleted.erase(std::string(put->key));
+      if (const auto* const erase = std::get_if<DeleteOp>(&op))
+        place.deleted[std::string(erase->key)] = place.era;
+    }
   }
-  if (command.tag != CommandTag::kBatch) note(command.key, command.tag == CommandTag::kDelete);
-  for (const WriteView& write : command.writes) note(write.key, !write.value);
 }
 
 void SwitchMarks::OnWrite(NodeId node, const AppendOrigin& append) {

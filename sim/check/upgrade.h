@@ -1,6 +1,6 @@
 // sim/check/upgrade.h — the cluster version, against what each process supports.
 //
-// Reported ids: VER-1 a node writes or forwards something of a cluster version before that version is committed ·
+// Reported ids: VER-1 a node uses something of version 8 before that is committed, or a cluster begins without a version ·
 //   VER-2 a leader logs a version although a member is not linked with it as a process that supports it.
 // Threads: one. Errors: violations go to `Verdicts`.
 #pragma once
@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "engine/replica.h"
-#include "net/peer/frame.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {
@@ -22,22 +21,20 @@ class UpgradeCheck {
   // `committed`: the highest version that any node has applied.
   void OnStep(const Replica& replica, const Input& input, const Effects& effects,
               ClusterVersion committed);
-  void OnBatchLeft(const Replica& replica, const BatchFrame& batch);
 
  private:
   // The first entry of a new cluster needs only a majority of its founders.
   enum class Absentees : std::uint8_t { kNeeded, kExcused };
 
-  void CheckRecord(const Replica& replica, const LogRecord& record);
-  void CheckEntry(const Replica& replica, GroupId group, const Entry& entry);
+  void CheckEntry(const Replica& replica, GroupId group, Index index, const Entry& entry);
   void CheckProposal(const Replica& replica, ClusterVersion proposed, Absentees absentees);
-  void ExpectRaised(const Replica& replica, ClusterVersion needed, const char* what);
+  void ExpectVersion8(const Replica& replica, const char* what);
 
   Verdicts& verdicts_;
   std::map<std::pair<NodeId, BootNumber>, ClusterVersion> supported_;
   std::map<NodeId, std::map<NodeId, BootNumber>> links_;  // of each node; itself included
   std::set<std::pair<Term, ClusterVersion>> proposed_;
-  ClusterVersion committed_ = kClusterVersion1;
+  ClusterVersion committed_ = kBaseClusterVersion;
 };
 
 }  // namespace quorate::sim

@@ -3,7 +3,6 @@
 #include "absl/strings/str_cat.h"
 #include "sim/check/fallback_check.h"
 #include "sim/history/connection_request.h"
-#include "sim/history/old_commands.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -23,20 +22,10 @@ bool IsLeaseExpiry(const Txn& txn) {
 
 }  // namespace
 
-std::vector<KeyWrite> WritesOf(const LoggedCommand& logged) {
-  const KeyTxn::Form form = logged.command.form;
-  // The service never sends a kSetExpiry.
-  if (logged.reply.status != ReplyStatus::kOk || form == KeyTxn::Form::kSetExpiry) return {};
-  if (form != KeyTxn::Form::kIncrement) return logged.command.writes;
-  const ReplyRow& row = logged.reply.rows.front();
-  return {{row.key, row.value, row.expiry_ms}};
-}
-
 std::vector<WriteLedger::Content> WriteLedger::ContentsOf(GroupId group, const Txn& txn) {
   const std::string operations = WithoutCompares(txn);
   const TxnShape shape = ShapeOf(DecodedTxn(operations));
   std::vector<Content> contents{{group, Form::kTransaction, operations, ""}};
-  for (const std::string& key : shape.keys) contents.emplace_back(group, Form::kKey, key, "");
   for (const auto& [key, value] : shape.puts)
     contents.emplace_back(group, Form::kValue, key, value);
   return contents;
@@ -54,13 +43,12 @@ void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
     first->results_were_evicted |= effect->without_rows;
   Envelope envelope;
   if (effect->kind != EntryEffect::Kind::kApplied || !DecodeEnvelope(entry, envelope)) return;
-  const LoggedCommand& logged = logged_[{group, index}] = {
-      *DecodeKeyTxn(envelope.command), effect->reply, model->RevisionAt(Index(index.value() - 1))};
-  for (const KeyWrite& write : WritesOf(logged)) AddEffect({group, Form::kKey, write.key, ""});
+  const LoggedCommand& logged =
+      logged_[{group, index}] = {std::string(TxnBatchOf(envelope.command).value_or("")),
+                                 effect->reply, model->RevisionAt(Index(index.value() - 1))};
   TxnBatch batch;
   std::vector<TxnResult> results;
-  if (!DecodeTxnBatch(logged.command.encoded, batch) ||
-      !DecodeTxnResults(logged.reply.results, results))
+  if (!DecodeTxnBatch(logged.batch, batch) || !DecodeTxnResults(logged.reply.results, results))
     return;
   Revision revision = logged.revision_before;
   for (std::size_t i = 0; i < results.size(); ++i) {
@@ -93,14 +81,10 @@ void WriteLedger::OnRoundCommitted(GroupId group, Index index, const Txn& commit
   }
 }
 
-void WriteLedger::OnSettled(GroupId group, const Txn& txn, const WriteFate& fate) {
-  std::multiset<std::string> written(fate.keys.begin(), fate.keys.end());
+void WriteLedger::OnSettled(GroupId group, const Txn& txn, WriteFate fate) {
   for (const Content& content : ContentsOf(group, txn)) {
-    const Form form = std::get<Form>(content);
-    const bool is_used =
-        (form == Form::kTransaction && fate.kind == WriteFate::Kind::kTransaction) ||
-        (form == Form::kValue && fate.kind == WriteFate::Kind::kEventual) ||
-        (form == Form::kKey && !written.extract(std::get<2>(content)).empty());
+    const bool is_value = std::get<Form>(content) == Form::kValue;
+    const bool is_used = fate == (is_value ? WriteFate::kEventual : WriteFate::kTransaction);
     Account& account = accounts_[content];
     if (!is_used) --account.permits;
     CheckAccount(content, account);
@@ -132,9 +116,9 @@ void WriteLedger::CheckAccount(const Content& content, const Account& account) {
   if (form == Form::kValue && fallback_ != nullptr)
     effects += fallback_->EntriesThatPut(group, name, value);
   verdicts_.Expect(Check::kAppliedAtMostOnce, effects <= account.permits, [&] {
-    std::string what = absl::StrCat("a write of ", RenderBytes(name));
-    if (form == Form::kTransaction) what = Render(DecodedTxn(name));
-    if (form == Form::kValue) absl::StrAppend(&what, " to ", RenderBytes(value));
+    const std::string what = form == Form::kValue ? absl::StrCat("a write of ", RenderBytes(name),
+                                                                 " to ", RenderBytes(value))
+                                                  : Render(DecodedTxn(name));
     return absl::StrCat("g", group.value(), ": ", what, " took effect ", effects,
                         " times, but only ", account.permits, " requests can account for it");
   });

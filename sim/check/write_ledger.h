@@ -1,7 +1,7 @@
 // sim/check/write_ledger.h — every effect of a client's write has one request behind it.
 //
 // Model: bookkeeping by content, since equal requests cannot be told apart in a log. A submitted write permits one effect
-//   in each form that it can take: as a logged transaction, as writes to its keys by an older command, and as values in
+//   in each form that it can take: as a logged transaction, and as values in
 //   eventual or fallback entries. Its result withdraws the permits that it has not used; an unknown outcome withdraws none.
 // Reported ids: CONN-3 more effects than permits.
 // Cost: O(log n) a key; the commands that were logged are kept.
@@ -28,24 +28,17 @@ class FallbackCheck;
 
 // A command that a strong era has applied, with the reference model's reply.
 struct LoggedCommand {
-  KeyTxn command;
+  std::string batch;  // an encoded TxnBatch
   KvReply reply;
   Revision revision_before;
   bool results_were_evicted = false;  // a retry was answered without them
-  // The transactions, or else the writes, that results have been matched with.
+  // The transactions that results have been matched with.
   std::set<std::size_t> claimed = {};
   std::shared_ptr<const RoundRun> round = {};  // that it has committed
 };
 
-// What an older command has written; empty if it was refused.
-std::vector<KeyWrite> WritesOf(const LoggedCommand& logged);
-
 // What a write's result says became of it.
-struct WriteFate {
-  enum class Kind : std::uint8_t { kNoEffect, kTransaction, kOlderCommand, kEventual };
-  Kind kind = Kind::kNoEffect;
-  std::vector<std::string> keys = {};  // that the older command wrote for it, with repetitions
-};
+enum class WriteFate : std::uint8_t { kNoEffect, kTransaction, kEventual };
 
 class WriteLedger {
  public:
@@ -59,15 +52,15 @@ class WriteLedger {
   }
   // After the serial-point check was told.
   void OnCommitted(GroupId group, Index index, const Entry& entry);
-  void OnSettled(GroupId group, const Txn& txn, const WriteFate& fate);
+  void OnSettled(GroupId group, const Txn& txn, WriteFate fate);
   void OnEnd();
 
   // nullptr: no command was applied there since the first write was submitted.
   LoggedCommand* Find(GroupId group, Index index);
 
  private:
-  enum class Form : std::uint8_t { kTransaction, kKey, kValue };
-  // The transaction without its compares; the key; or the key and the value.
+  enum class Form : std::uint8_t { kTransaction, kValue };
+  // The transaction without its compares, or the key and the value.
   using Content = std::tuple<GroupId, Form, std::string, std::string>;
   struct Account {
     std::size_t permits = 0;

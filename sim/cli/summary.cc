@@ -73,9 +73,7 @@ std::vector<std::string> NotJudgedOfFile(const FileSummary& file, const Origin& 
     return lines;
   }
   const std::string runs = Counted(file.runs, "run");
-  const auto is_missing = [&](const std::string& mark) {
-    return !file.marks.contains(mark) && !IsRetiredMark(mark);
-  };
+  const auto is_missing = [&](const std::string& mark) { return !file.marks.contains(mark); };
   if (origin.is_exploration) {
     if (has_gates) lines.emplace_back("an exploration judges no marks and no bounds");
   } else {
@@ -128,13 +126,13 @@ std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
   for (const auto& [name, gap] : file.longest_gaps) gap_seeds[name] = gap.seed;
   std::vector<std::string> missed = MissedClientBounds(file.clients, file.client_bounds, gap_seeds);
   for (const std::string& mark : file.required_marks) {
-    if (file.runs >= file.marks_after_runs && !file.marks.contains(mark) && !IsRetiredMark(mark))
+    if (file.runs >= file.marks_after_runs && !file.marks.contains(mark))
       missed.push_back(Cat("no run of ", file.runs, " reached the mark \"", mark, "\""));
   }
   for (const auto& [mark, share] : file.mark_shares) {
     const std::uint64_t needed = RunsOfShare(file, share);
     const std::uint64_t reached = file.marks.contains(mark) ? file.marks.at(mark).runs : 0;
-    if (reached >= needed || IsRetiredMark(mark)) continue;
+    if (reached >= needed) continue;
     missed.push_back(Cat(reached, " of ", file.runs, " runs reached the mark \"", mark,
                          "\", and marks.min_share requires ", needed));
   }

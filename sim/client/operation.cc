@@ -48,15 +48,11 @@ std::string_view ReasonOf(const service::Result& result) {
   if (result.failure == Failure::kContention) return "contention";
   if (result.failure == Failure::kWatchFailed) return "watch-failed";
   if (result.failure == Failure::kTooFewReachable) return "too-few-reachable";
-  if (result.failure == Failure::kNeedsUpgrade || result.failure == Failure::kNeedsVersion4)
-    return "needs-upgrade";
   return result.outcome.refusal == Refusal::kNone ? "other" : NameOf(result.outcome.refusal);
 }
 
 bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& result) {
-  if (result.failure == service::Failure::kNeedsVersion4 ||
-      result.failure == service::Failure::kContention)
-    return true;
+  if (result.failure == service::Failure::kContention) return true;
   const Outcome& outcome = result.outcome;
   switch (outcome.refusal) {
     case Refusal::kWrongMode:

@@ -122,7 +122,6 @@ CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
             [&](const DropNamespace& drop) { return Drop(index, drop); },
             [&](const ChangeMembers& change) { return Change(index, change); },
             [&](const SetCalendar& calendar) -> CatalogueReply {
-              if (version_ < kClusterVersion2) return {CatalogueStatus::kMalformed, GroupId(0)};
               offsets_[index] = Milliseconds(calendar.offset_ms);
               return {CatalogueStatus::kCalendarSet, GroupId(0)};
             },
@@ -176,8 +175,7 @@ CatalogueReply CatalogueModel::Change(Index index, const ChangeMembers& change) 
   }
   if (!nobody_comes) {
     const bool there = wanted.contains(change.add);
-    const bool may_return = version_ >= kClusterVersion4 && Contains(staying_, change.add) &&
-                            !Contains(lost_, change.add);
+    const bool may_return = Contains(staying_, change.add) && !Contains(lost_, change.add);
     if (!there && Contains(ever_, change.add) && !may_return)
       return reply(CatalogueStatus::kUsedNumber);
     if (!there && wanted.size() >= limits_.max_members) return reply(CatalogueStatus::kLimit);

@@ -107,7 +107,7 @@ class CatalogueModel {
   NodeSet staying_;     // those of them that it does not remove
   NodeSet ever_;        // were members, or were to be
   NodeSet lost_;
-  ClusterVersion version_ = kClusterVersion1;
+  ClusterVersion version_ = kBaseClusterVersion;
 };
 
 }  // namespace quorate::sim

@@ -66,17 +66,6 @@ const char* NameOf(OutcomeClass outcome) {
   UNREACHABLE("closed list");
 }
 
-std::string Render(const Call& call) {
-  return std::visit(Match{
-                        [](const KeyTxn& txn) { return Render(CommandOf(txn)); },
-                        [](const Read& read) {
-                          return absl::StrCat(read.stale ? "stale " : "", Render(QueryOf(read)));
-                        },
-                        [](const SessionOpening&) { return std::string("open-session"); },
-                    },
-                    call);
-}
-
 std::string Render(const Operation& operation) {
   std::string out =
       absl::StrCat("p", operation.process.value(), " [", operation.invoked.value(), ", ");

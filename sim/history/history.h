@@ -27,6 +27,7 @@
 #include "engine/base/strong.h"
 #include "engine/kv/reply.h"
 #include "sim/history/call.h"
+#include "sim/history/call_text.h"
 
 namespace quorate::sim {
 
@@ -39,8 +40,6 @@ inline constexpr Place kNoPlace{~std::uint64_t{0}};
 
 enum class OutcomeClass : std::uint8_t { kOk, kFail, kInfo };
 const char* NameOf(OutcomeClass outcome);
-
-std::string Render(const Call& call);
 
 // What a client wants, as the world hands it to the recorder.
 struct Invocation {

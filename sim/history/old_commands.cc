@@ -1,92 +1,109 @@
 #include "sim/history/old_commands.h"
 
-#include "engine/base/check.h"
-#include "engine/base/match.h"
+#include <algorithm>
+#include <array>
+
+#include "engine/kv/txn.h"
 
 namespace quorate::sim {
 namespace {
 
-KeyTxn FromBatch(const Batch& batch) {
-  KeyTxn txn;
-  for (const auto& [key, must_be] : batch.conditions) {
-    KeyCompare& compare = txn.compares.emplace_back(KeyCompare{key});
-    if (const auto* const value = std::get_if<std::string>(&must_be)) compare.value = *value;
-    if (const auto* const version = std::get_if<Version>(&must_be)) compare.version = *version;
+using Form = KeyTxn::Form;
+
+// In the order of their tags, from 1.
+constexpr std::array kForms = {Form::kPut,   Form::kPutIfAbsent, Form::kDelete,
+                               Form::kCas,   Form::kCasVersion,  Form::kIncrement,
+                               Form::kBatch, Form::kSetExpiry,   Form::kEncoded};
+enum class Expects : std::uint8_t { kAbsent, kVersion, kValue };
+
+void PutOptional(const std::optional<std::string>& value, Encoder& out) {
+  out.U8(value ? 1 : 0);
+  if (value) out.Bytes(*value);
+}
+
+std::optional<std::string> GetOptional(Decoder& in) {
+  const std::uint8_t is_set = in.U8();
+  if (is_set > 1) in.Fail();
+  return is_set == 0 ? std::nullopt : std::optional<std::string>(in.Bytes());
+}
+
+void PutBatch(const KeyTxn& txn, Encoder& out) {
+  out.Varint(txn.compares.size());
+  for (const auto& [key, value, version] : txn.compares) {
+    out.Bytes(key);
+    const Expects unversioned = value ? Expects::kValue : Expects::kAbsent;
+    out.U8(std::to_underlying(version ? Expects::kVersion : unversioned));
+    if (version) EncodeVersion(*version, out);
+    if (value) out.Bytes(*value);
   }
-  for (const auto& [key, value, expiry_ms] : batch.writes)
-    txn.writes.push_back({key, value, expiry_ms});
+  out.Varint(txn.writes.size());
+  for (const auto& [key, value, expiry_ms] : txn.writes) {
+    out.Bytes(key);
+    PutOptional(value, out);
+    if (value) out.Varint(expiry_ms);
+  }
+}
+
+KeyTxn GetBatch(Decoder& in) {
+  KeyTxn txn;
+  txn.compares.resize(in.CountOf(2));
+  for (auto& [key, value, version] : txn.compares) {
+    key = in.Bytes();
+    const Expects expects{in.U8()};
+    if (expects == Expects::kVersion) version = DecodeVersion(in);
+    if (expects == Expects::kValue) value = in.Bytes();
+    if (expects > Expects::kValue) in.Fail();
+  }
+  txn.writes.resize(in.CountOf(2));
+  for (auto& [key, value, expiry_ms] : txn.writes) {
+    key = in.Bytes();
+    value = GetOptional(in);
+    if (value) expiry_ms = in.Varint();
+  }
   return txn;
 }
 
-Batch ToBatch(const KeyTxn& txn) {
-  Batch batch;
-  for (const auto& [key, value, version] : txn.compares) {
-    Condition& condition = batch.conditions.emplace_back(Condition{key, {}});
-    if (value) condition.must_be = *value;
-    if (version) condition.must_be = *version;
-  }
-  for (const auto& [key, value, expiry_ms] : txn.writes)
-    batch.writes.push_back({key, value, expiry_ms});
-  return batch;
+KeyTxn GetKeyCommand(Form form, Decoder& in) {
+  KeyTxn txn = KeyTxn::OnKey(form, {std::string(in.Bytes())});
+  if (form == Form::kCas) txn.compares.front().value = GetOptional(in);
+  if (form == Form::kCasVersion) txn.compares.front().version = DecodeVersion(in);
+  if (txn.is_put()) txn.writes.front().value = in.Bytes();
+  if (txn.is_put() || form == Form::kSetExpiry) txn.writes.front().expiry_ms = in.Varint();
+  if (form == Form::kIncrement) txn.by = static_cast<std::int64_t>(in.U64());
+  return txn;
 }
 
 }  // namespace
 
-KeyTxn KeyTxnOf(const Command& command) {
-  using Form = KeyTxn::Form;
-  const auto put = [](const auto& c) { return KeyWrite{c.key, c.value, c.expiry_ms}; };
-  const Match convert{
-      [&](const Put& c) { return KeyTxn::OnKey(Form::kPut, put(c)); },
-      [&](const PutIfAbsent& c) { return KeyTxn::OnKey(Form::kPutIfAbsent, put(c)); },
-      [&](const CasValue& c) { return KeyTxn::OnKey(Form::kCas, put(c), c.expected); },
-      [&](const CasVersion& c) { return KeyTxn::OnKey(Form::kCasVersion, put(c), {}, c.expected); },
-      [](const Delete& c) { return KeyTxn::OnKey(Form::kDelete, {c.key}); },
-      [](const Increment& c) {
-        return KeyTxn{Form::kIncrement, {}, {{c.key}}, c.by};
-      },
-      [](const SetExpiry& c) {
-        return KeyTxn::OnKey(Form::kSetExpiry, {c.key, {}, c.expiry_ms});
-      },
-      [](const Batch& c) { return FromBatch(c); },
-      [](const Transactions& c) { return KeyTxn::Encoded(c.batch); }};
-  return std::visit(convert, command);
+std::string EncodeKeyTxn(const KeyTxn& txn) {
+  std::string bytes;
+  Encoder out(bytes);
+  out.U8(static_cast<std::uint8_t>(std::ranges::find(kForms, txn.form) - kForms.begin() + 1));
+  if (txn.form == Form::kEncoded) out.Raw(txn.encoded);
+  if (txn.form == Form::kBatch) PutBatch(txn, out);
+  if (!txn.has_one_key()) return bytes;
+  const KeyWrite& write = txn.writes.front();
+  out.Bytes(write.key);
+  if (txn.form == Form::kCas) PutOptional(txn.compares.front().value, out);
+  if (txn.form == Form::kCasVersion) EncodeVersion(*txn.compares.front().version, out);
+  if (txn.is_put()) out.Bytes(*write.value);
+  if (txn.is_put() || txn.form == Form::kSetExpiry) out.Varint(write.expiry_ms);
+  if (txn.form == Form::kIncrement) out.U64(static_cast<std::uint64_t>(txn.by));
+  return bytes;
 }
 
 std::optional<KeyTxn> DecodeKeyTxn(std::string_view bytes) {
-  const absl::StatusOr<Command> command = DecodeCommand(bytes);
-  return command.ok() ? std::optional(KeyTxnOf(*command)) : std::nullopt;
-}
-
-Command CommandOf(const KeyTxn& txn) {
-  using Form = KeyTxn::Form;
-  const auto [key, value, expiry_ms] = txn.has_one_key() ? txn.writes.front() : KeyWrite{};
-  switch (txn.form) {
-    case Form::kPut:
-      return Put{key, *value, expiry_ms};
-    case Form::kPutIfAbsent:
-      return PutIfAbsent{key, *value, expiry_ms};
-    case Form::kCas:
-      return CasValue{key, txn.compares.front().value, *value, expiry_ms};
-    case Form::kCasVersion:
-      return CasVersion{key, *txn.compares.front().version, *value, expiry_ms};
-    case Form::kDelete:
-      return Delete{key};
-    case Form::kIncrement:
-      return Increment{key, txn.by};
-    case Form::kSetExpiry:
-      return SetExpiry{key, expiry_ms};
-    case Form::kBatch:
-      return ToBatch(txn);
-    case Form::kEncoded:
-      return Transactions{txn.encoded};
+  if (const std::optional<std::string_view> encoded = TxnBatchOf(bytes)) {
+    TxnBatch batch;
+    if (!DecodeTxnBatch(*encoded, batch)) return std::nullopt;
+    return KeyTxn::Encoded(std::string(*encoded));
   }
-  UNREACHABLE("closed list");
-}
-
-Query QueryOf(const Read& read) {
-  if (read.form == Read::Form::kGet) return Get{read.key};
-  if (read.form == Read::Form::kRange) return Range{read.key, read.to, read.limit};
-  return Transactions{read.encoded};
+  Decoder in(bytes);
+  const std::size_t tag = in.U8();
+  if (tag == 0 || tag > kForms.size()) return std::nullopt;
+  const Form form = kForms[tag - 1];
+  KeyTxn txn = form == Form::kBatch ? GetBatch(in) : GetKeyCommand(form, in);
+  return in.done() ? std::optional(std::move(txn)) : std::nullopt;
 }
 
 }  // namespace quorate::sim

@@ -2,7 +2,7 @@
 //
 // Model: applies entries in order, once, and remembers what was: rows with all their versions back to a
 //   horizon, the revision at each index, and for each entry what it did. So it answers a query as of any
-//   index that is kept. Written on its own from the contract in engine/kv/v1/command.h; it shares the codec and
+//   index that is kept. Written on its own from the contract in docs/reference/formats.md; it shares the codec and
 //   the envelope with the state machine and nothing else, so that a mistake has to be made twice.
 //   Sessions: opened by an entry, whose index is the id; at a limit the one whose last use (opening, command,
 //   retry) is oldest goes; a window of sequence numbers (floor, floor + window] with replies; beyond so many

@@ -49,11 +49,9 @@ struct ShapeBuilder {
   void Add(const Op& op) {
     if constexpr (std::is_same_v<Op, VersionOp> || std::is_same_v<Op, BatchOp>) {
       ++without_rows;
-      shape.needs_version4 = true;
       shape.suits_procedure = false;
       return;
     }
-    shape.needs_version4 |= std::is_same_v<Op, LeasedPutOp>;
     const std::size_t keys_before = shape.keys.size();
     Op::Fields(op, *this);
     shape.has_unnamed_keys |= shape.keys.size() == keys_before && !std::is_same_v<Op, ClaimOp>;

@@ -38,7 +38,6 @@ struct TxnShape {
   bool is_history = false;
   // Of a history request that concerns nothing but single keys: all of them.
   std::optional<std::vector<std::string>> history_keys = {};
-  bool needs_version4 = false;
   // Beyond one for each operation: those that a restart of the history skips, or that a lease's expiry makes.
   std::size_t extra_revisions = 0;
 

@@ -396,18 +396,15 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
     link.may_have_result = true;
     return;
   }
-  const ClusterVersion version = host_->replica().cluster_version();
   SubmittedRequest submitted{.request = std::move(data.request),
                              .node = node_,
                              .group = group,
                              .at_least = std::move(data.at_least),
-                             .is_below_version3 = version < kClusterVersion3,
                              .timeout_at = now.mono + options_.request_timeout,
                              .earliest_ms = ClusterTimeMs(now),
                              .latest_ms = ClusterTimeMs(now),
                              .offset_ms = service::ClockOf(host_->replica(), now).offset_ms,
                              .id = data.id,
-                             .is_below_version4 = version < kClusterVersion4,
                              .is_clock_verified = host_->replica().clock().verified()};
   if (socket.is_probe()) {
     if (shared_.trace.textual()) shared_.trace.Say("a probe submits to " + Render(submitted));
@@ -417,8 +414,6 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
     // ConnectionCheck checks a pipeline.
     RecordUnknownWrite(shared_, kFirstConnectionInHistory + socket.reader->client, group,
                        submitted.request.txn);
-  } else if (submitted.is_below_version4) {
-    shared_.serial.OnUntraceable(shared_.recorder.at(*data.recorded), submitted.request.txn);
   }
   link.translation->Submit(ServiceRequestOf(submitted, thread_));
   link.pending.push_back({Pending::Kind::kData, submitted.request.kind});

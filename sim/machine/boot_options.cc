@@ -35,13 +35,6 @@ void VarySettings(Choice& choice, Options& options) {
   options.log_cache_budget_bytes = UpToHalved(choice, options.log_cache_budget_bytes);
 }
 
-// The highest cluster version of release 0.1.0, 0.2.0 or 0.3.0.
-ClusterVersion OldReleaseOf(std::uint64_t seed) {
-  if (Choice(seed, "process.old_release", kWholeRun).Below(3) != 0) return kClusterVersion1;
-  return Choice(seed, "process.last_release", kWholeRun).Below(2) == 0 ? kClusterVersion4
-                                                                       : kClusterVersion3;
-}
-
 }  // namespace
 
 Options OptionsOfBoot(const ClusterConfig& cluster, const Recovered& recovered,
@@ -54,9 +47,7 @@ Options OptionsOfBoot(const ClusterConfig& cluster, const Recovered& recovered,
   }
   if (now_ns < cluster.old_release_until_ns &&
       Choice(options.seed, "process.release", entity).Below(2) == 0)
-    options.max_cluster_version =
-        cluster.old_version == 0 ? OldReleaseOf(options.seed)
-                                 : ClusterVersion(static_cast<std::uint32_t>(cluster.old_version));
+    options.max_cluster_version = ClusterVersion(static_cast<std::uint32_t>(cluster.old_version));
   return options;
 }
 

@@ -186,7 +186,6 @@ bool DiskFaults::RestoreWholeDisk(RestoreKind kind) {
 void DiskFaults::RestoreOnlyOrigins() {
   if (!MayRestore() || image_->needs_repair) return;
   const risk::Rollback rollback = RiskOfRollback();
-  // Below cluster version 7, the node would fork its log and stop.
   if (!rollback.is_copy_usable || !shared_.fault_model.Admit(rollback)) return;
   StoreImages disk{disk_.log.rows(), disk_.map.rows()};
   if (!RestoreOrigins(shared_, identity_, image_->stores, disk)) return;

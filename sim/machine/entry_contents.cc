@@ -4,7 +4,6 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command.h"
 #include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/show.h"
@@ -16,22 +15,18 @@
 namespace quorate::sim {
 namespace {
 
-// `decode`: DecodeCommand or DecodeQuery.
-std::string RequestText(std::string_view bytes, const auto& decode) {
+std::string RequestText(std::string_view bytes) {
   TxnBatch batch;
-  if (const auto txns = TxnBatchOf(bytes); txns && DecodeTxnBatch(*txns, batch)) {
-    std::vector<std::string> texts;
-    for (const Txn& txn : batch.txns) texts.push_back(Render(txn));
-    return JoinTexts(texts, ", ");
-  }
-  const auto request = decode(bytes);
-  return request.ok() ? Render(*request) : "";
+  if (!DecodeTxnBatch(TxnBatchOf(bytes).value_or(""), batch)) return "";
+  std::vector<std::string> texts;
+  for (const Txn& txn : batch.txns) texts.push_back(Render(txn));
+  return JoinTexts(texts, ", ");
 }
 
 std::string CommandText(GroupId group, const Entry& entry) {
   if (group != kSystemGroup) {
     Envelope envelope;
-    return DecodeEnvelope(entry, envelope) ? RequestText(envelope.command, DecodeCommand) : "";
+    return DecodeEnvelope(entry, envelope) ? RequestText(envelope.command) : "";
   }
   Nonce nonce;
   std::string_view command;
@@ -147,9 +142,9 @@ std::vector<std::string> ContentsOf(const Effect& effect) {
     for (const LogRecord& record : persist->records) std::visit(add_entries, record);
   } else if (const auto* query = std::get_if<RunQuery>(&effect)) {
     for (const QueryItem& item : query->items)
-      add(query->group, "query", RequestText(item.query.bytes(), DecodeQuery));
+      add(query->group, "query", RequestText(item.query.bytes()));
   } else if (const auto* prepare = std::get_if<Prepare>(&effect)) {
-    add(prepare->group, "request", RequestText(prepare->command.bytes(), DecodeCommand));
+    add(prepare->group, "request", RequestText(prepare->command.bytes()));
   } else if (const auto* send = std::get_if<Send>(&effect)) {
     const GroupId group = send->message.group;
     if (const auto* forward = std::get_if<Forward>(&send->message.message)) {

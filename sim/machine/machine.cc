@@ -102,7 +102,8 @@ void Machine::Boot() {
   Options options = OptionsOfBoot(cluster, recovered, shared_.now());
   disk_faults().PrepareBoot(recovered, options);
   if (cluster.vary_settings != 0) shared_.injected.Add("process.other_settings");
-  if (options.max_cluster_version == kClusterVersion1) shared_.injected.Add("process.old_release");
+  if (options.max_cluster_version < cluster.options.max_cluster_version)
+    shared_.injected.Add("process.old_release");
   process_ = std::make_unique<NodeProcess>(hardware_, std::move(stores->node),
                                            std::move(stores->map), options, links);
   shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kDown);
@@ -149,10 +150,7 @@ void Machine::SyncWatermarks() {
 
 void Machine::TakeImage() {
   disk_faults().TakeImage(replica());
-  // Below cluster version 7, peers do not count a node's writes.
-  const bool may_resume = serving() && replica()->cluster_version() >= kClusterVersion7;
-  memory_image_ =
-      may_resume ? std::make_unique<ResumedNode>(hardware_, process_->links()) : nullptr;
+  memory_image_ = serving() ? std::make_unique<ResumedNode>(hardware_, process_->links()) : nullptr;
 }
 
 void Machine::CallOffCrash() {

@@ -14,7 +14,7 @@ struct StoreImages {
 };
 
 // Takes each namespace in `disk` back to `old` if its Raft log continues the old state, and tells the checkers. Returns whether
-// any was. Requires: `old` is intact, and of cluster version 7 or later.
+// any was. Requires: `old` is intact.
 bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages& old,
                     StoreImages& disk);
 // Tells the checkers that a whole disk goes back from `now` to `old`.

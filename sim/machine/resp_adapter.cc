@@ -28,7 +28,6 @@ RespAdapter::RespAdapter(const Shared& shared, Wire& wire, const Process& proces
 }
 
 std::size_t RespAdapter::SendNotice(NodeId to, std::string bytes) {
-  if (view_->cluster_version() < kClusterVersion3) return 0;
   const PeerMessage notice{kEveryGroup, AdapterNotice{Payload(std::move(bytes))}};
   std::size_t sent = 0;
   for (const auto& [peer, link] : links_.links()) {

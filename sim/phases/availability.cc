@@ -198,7 +198,6 @@ void AvailabilityMonitor::LookAtSlowLeader(GroupId group, const Soundness& sound
     };
     const bool leads_slowly = leader->Leads(group) && !leader->paused() &&
                               has_shown(*leader, SimDisk::Speed::kSlow) &&
-                              leader->replica()->cluster_version() >= kClusterVersion4 &&
                               RaftOf(*leader, group)->configuration().incoming.size() > 1 &&
                               std::ranges::all_of(machines_, is_fast_follower);
     const std::int64_t lasts_ns = TrueFor(leads_slowly_since_[{group, leader->id()}], leads_slowly);
@@ -217,8 +216,8 @@ void AvailabilityMonitor::LookAtHang(const Machine& machine, Soundness sound) {
   const std::int64_t now = shared_.now();
   const std::int64_t election_ns = options_.election_timeout_max.ns;
   sound.nodes[shared_.EndpointOf(machine.id())] = !machine.paused();
-  const bool hangs = SyncWaitOf(machine, now) > 2 * election_ns && !machine.paused() &&
-                     machine.serving() && machine.replica()->cluster_version() >= kClusterVersion4;
+  const bool hangs =
+      SyncWaitOf(machine, now) > 2 * election_ns && !machine.paused() && machine.serving();
   if (hangs) hangs_.try_emplace(machine.id(), Hang{now, now, machine.boots(), sound});
   const auto hang = hangs_.find(machine.id());
   if (hang == hangs_.end()) return;
@@ -317,7 +316,6 @@ void AvailabilityMonitor::LookAtRemoved(const Machine& machine, const Soundness&
     const Endpoint to = shared_.EndpointOf(member->id());
     const Raft* const system = RaftOf(*member, kSystemGroup);
     const bool reaches = to != at && sound.nodes[at] && sound.nodes[to] && sound.IsLinked(at, to) &&
-                         member->replica()->cluster_version() >= kClusterVersion4 &&
                          system->applied() >= removed_by &&
                          !system->ConfigurationAt(system->applied()).configuration.IsMember(node);
     if (TrueFor(reaches_member_since_[{node, member->id()}], reaches) >

@@ -39,8 +39,7 @@ bool EqualDisksMonitor::AreDisksEqual() const {
 
 bool EqualDisksMonitor::IsDisturbed(const Soundness& sound) {
   std::vector<std::uint64_t> boots;
-  bool is_disturbed = shared_.membership.last_transfer_order_ns() > disturbed_ns_ ||
-                      shared_.catalogue.model().version() < kClusterVersion4;
+  bool is_disturbed = shared_.membership.last_transfer_order_ns() > disturbed_ns_;
   for (const auto& machine : machines_) {
     boots.push_back(machine->serving() ? machine->boots() : 0);
     if (!machine->serving()) continue;

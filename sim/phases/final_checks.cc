@@ -48,8 +48,7 @@ std::optional<std::string> WhyNoRequestIsServed(const Machine& voter, GroupId gr
 std::deque<Probe::Kind> AllProbeKinds(const Machine& voter, GroupId group) {
   using enum Probe::Kind;
   std::deque kinds = {kRead,  kWrite,        kWaitForMajority, kStaleRead,
-                      kRange, kWriteWithTtl, kInspection};
-  if (voter.replica()->cluster_version() >= kClusterVersion3) kinds.push_back(kRefresh);
+                      kRange, kWriteWithTtl, kInspection,      kRefresh};
   if (ModeAt(voter, group).mode == Mode::kStrong) {
     const StateMachine* const state = voter.host()->machine(group);
     if (state != nullptr && state->history() != nullptr)
@@ -175,8 +174,7 @@ void FinalChecks::StartProbes() {
       // The port of the lock clients takes all notifications of the node's watches.
       if (nth < kFullyProbedNamespaces && shared_.lock_clients == nullptr) kinds.front() = kWatch;
       if (mode == Mode::kEventual && one.is_whole) kinds.push_back(kWriteToAll);
-      if (nth == 0 && one.is_whole && voter->replica()->cluster_version() >= kClusterVersion6)
-        kinds.push_back(kConflicts);
+      if (nth == 0 && one.is_whole) kinds.push_back(kConflicts);
       if (nth == 0 && shared_.members.IsSureMember(kSystemGroup, voter->id()))
         kinds.push_back(kCatalogueRead);
       AddProbe(*voter, one.group, std::move(kinds));

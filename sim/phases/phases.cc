@@ -555,8 +555,7 @@ std::optional<std::string> Phases::MissingRepair(GroupId group,
   for (const NodeId node : core_) {
     const Replica& replica = *At(node).replica();
     const Raft* raft = replica.group(group);
-    if (raft != nullptr && members.IsMember(node) && raft->mode().mode == Mode::kStrong &&
-        replica.cluster_version() >= kClusterVersion2)
+    if (raft != nullptr && members.IsMember(node) && raft->mode().mode == Mode::kStrong)
       replicas.push_back({raft, &At(node).disk().map});
   }
   const std::optional<NodeId> diverged = FindUnrepaired(replicas, members);

@@ -2,10 +2,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/kv/v1/command.h"
+#include "engine/kv/txn.h"
 #include "sim/check/conflicts.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/leftovers.h"
+#include "sim/client/key_operations.h"
 #include "sim/machine/step_observer.h"
 #include "sim/phases/phases.h"
 #include "storage/keys.h"
@@ -136,20 +137,25 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
   };
   std::string from;
   for (;;) {
-    const Query query = Range{from, "", 0};
-    const absl::StatusOr<Payload> answer = state->Answer(EncodeQuery(query));
+    const Read range{.form = Read::Form::kRange, .key = from, .stale = true};
+    const Payload query(service::BatchOf({}, DecodedTxn(TxnOf(range, true))));
+    const absl::StatusOr<Payload> answer = state->Answer(query.bytes());
     const std::uint64_t date_ms = shared_.serial.date_ms(group);
-    const std::optional<KvReply> reply =
+    const std::optional<KvReply> encoded =
         shared_.edges.OnReply(answer.ok() ? *answer : Payload(), [&] { return who + ": a scan"; });
-    if (!reply) return;
-    count(*reply);
+    std::vector<TxnResult> results;
+    if (!encoded) return;
+    const bool has_result = DecodeTxnResults(encoded->results, results) && results.size() == 1;
+    REQUIRE(has_result);
+    const KvReply reply = ReplyOf(range, results.front());
+    count(reply);
     if (machine.replica()->era(group) != nullptr) {
       shared_.Watch([&](Invariants& watch) {
-        watch.eras().OnShown(machine.id(), {group, state->mode().era}, query, *reply,
+        watch.eras().OnShown(machine.id(), {group, state->mode().era}, query, *encoded,
                              state->merged(), date_ms);
       });
-      if (!reply->continuation) return;
-      from = *reply->continuation;
+      if (!reply.continuation) return;
+      from = *reply.continuation;
       continue;
     }
     Invocation invocation;
@@ -157,20 +163,20 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
     invocation.ns = shared_.now();
     invocation.client = 9'000 + machine.id().value();
     invocation.group = group;
-    invocation.call = Read{.form = Read::Form::kRange, .key = from, .stale = true};
+    invocation.call = range;
     const OpId id = shared_.recorder.Invoke(std::move(invocation));
     shared_.serial.OnInvoke(id, shared_.recorder.at(id));
     Completion completion;
     completion.event = shared_.events;
     completion.ns = shared_.now();
     completion.outcome = OutcomeClass::kOk;
-    completion.reply = *reply;
+    completion.reply = reply;
     completion.serial = state->applied().index;
     completion.node = machine.id();
     shared_.recorder.Complete(id, std::move(completion));
     shared_.serial.OnComplete(id, shared_.recorder.at(id));
-    if (!reply->continuation) return;
-    from = *reply->continuation;
+    if (!reply.continuation) return;
+    from = *reply.continuation;
   }
 }
 

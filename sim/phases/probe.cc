@@ -173,11 +173,10 @@ bool Probe::IsServed(const service::Result& result) const {
     return reply == nullptr ||
            (reply->now.mode == Mode::kStrong) == (kinds_.front() == Kind::kSwitchToStrong);
   }
-  // Healing changes no limit, wall clock or release.
+  // Healing changes no limit or wall clock.
   const Refusal refusal = result.outcome.refusal;
   return refusal == Refusal::kOverQuota || refusal == Refusal::kTooBig ||
-         refusal == Refusal::kClockSkewed || result.failure == service::Failure::kNeedsUpgrade ||
-         result.failure == service::Failure::kNeedsVersion4;
+         refusal == Refusal::kClockSkewed;
 }
 
 }  // namespace quorate::sim

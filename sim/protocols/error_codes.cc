@@ -16,8 +16,6 @@ constexpr std::pair<service::Failure, const char*> kFailureCodes[] = {
     {service::Failure::kOptionsNeedMode, "WRONGMODE "},
     {service::Failure::kTooFewReachable, "CLUSTERDOWN NOQUORUM "},
     {service::Failure::kContention, "TRYAGAIN CONTENTION"},
-    {service::Failure::kNeedsUpgrade, "TRYAGAIN UPGRADE"},
-    {service::Failure::kNeedsVersion4, "TRYAGAIN UPGRADE"},
     {service::Failure::kRestoring, "LOADING "}};
 
 constexpr std::pair<Refusal, const char*> kRefusalCodes[] = {

@@ -100,7 +100,6 @@ void TurnFeaturesOn(AimedRunDraft& run) {
   if (run.dice.OneIn(20)) {
     // About half of the nodes begin with the old release, until they restart.
     run.settings.Set("cluster.old_release_until", run.timeout_ns);
-    run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,6,6]})");
   }
 }
 

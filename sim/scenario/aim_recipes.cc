@@ -312,7 +312,6 @@ std::int64_t StartUpgrade(AimedRunDraft& run) {
   // Until then, a restart may also roll a node back.
   const std::int64_t undecided_ns = run.dice.OneIn(2) ? run.Timeouts(2, 4) : 0;
   run.settings.Set("cluster.old_release_until", run.now_ns + undecided_ns);
-  run.settings.Set("cluster.old_version", R"({"one_of":[1,3,4,5,6,6]})");
   AimedRunDraft later = run;
   for (; later.now_ns < run.now_ns + undecided_ns; later.now_ns += run.timeout_ns / 2) {
     const NodeId node = run.AnyVoter();

@@ -55,7 +55,6 @@ struct ServiceConfig {
   std::int64_t max_write_bytes = 1;
   std::int64_t max_batch_txns = 1;
   std::int64_t max_batch_bytes = 1;
-  std::int64_t max_optimistic_attempts = 1;
   std::int64_t max_long_read_bytes = 1;
   std::int64_t max_feed_bytes = 1;
   std::int64_t lease_checkpoint_ns = 1;
@@ -71,7 +70,7 @@ inline constexpr Duration kDrawnStartWait{-1};  // in `Options::start_wait`, unt
 inline void RunAtVersion7(Options& options) {
   options.start_wait = {};
   options.term_stride = 1;
-  options.max_cluster_version = kClusterVersion7;
+  options.max_cluster_version = kBaseClusterVersion;
 }
 
 struct ClusterConfig {
@@ -82,7 +81,7 @@ struct ClusterConfig {
   std::int64_t late_namespaces = 0;   // 1: they are created while faults and clients run
   std::int64_t vary_settings = 0;     // 1: each boot of each node draws its own (boot_options.h)
   std::int64_t old_release_until_ns = 0;  // earlier boots may run the previous release
-  std::int64_t old_version = 0;           // of that release; 0: it follows from the seed
+  std::int64_t old_version = 0;           // of that release
   std::int64_t small_limits_parts = 0;    // the chance of each limit to be drawn small
   Options options;                        // seed filled in too
   ServiceConfig service;

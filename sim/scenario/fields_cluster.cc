@@ -270,12 +270,12 @@ void AddClusterFields(std::vector<Field>& fields) {
       "timeouts, size limits, and when the log is compacted.");
   Add(fields, "cluster.old_release_until", InOut(Cluster, &ClusterConfig::old_release_until_ns),
       Span("\"0s\""),
-      "Half of the boots before this time support only the cluster version of an older release. "
+      "Half of the boots before this time support only the cluster version of the previous "
+      "release. "
       "Restarts then upgrade and downgrade nodes.");
   Add(fields, "cluster.old_version", InOut(Cluster, &ClusterConfig::old_version),
-      Number("0", 0, kLatestClusterVersion.value() - 1),
-      "The cluster version of that release. With 0 it is 3 or 4 in a third of the runs, "
-      "otherwise 1.");
+      Number("7", kBaseClusterVersion.value(), kLatestClusterVersion.value() - 1),
+      "The cluster version of that release.");
   AddOptions(fields);
   AddTableLimits(fields);
   AddServiceFields(fields);

@@ -84,8 +84,6 @@ void AddServiceFields(std::vector<Field>& fields) {
       "Maximum transactions that share a log entry.");
   add("max_batch_bytes", Unit::kBytes, &ServiceConfig::max_batch_bytes, limits.max_batch_bytes,
       "Maximum bytes of these transactions.");
-  add("max_optimistic_attempts", Unit::kCount, &ServiceConfig::max_optimistic_attempts,
-      limits.max_optimistic_attempts, "Maximum attempts of a transaction below cluster version 3.");
   add("max_long_read_bytes", Unit::kBytes, &ServiceConfig::max_long_read_bytes,
       limits.max_long_read_bytes,
       "Maximum bytes of the history reads that a node assembles over several iterations.");

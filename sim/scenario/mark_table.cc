@@ -7,8 +7,6 @@
 
 namespace quorate::sim {
 
-constexpr std::string_view kRetired = "retired: never reached, and a requirement of it is ignored";
-
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
       {"absentee.at_the_cut", "an absentee held exactly the cut, and needed no snapshot"},
@@ -158,14 +156,10 @@ const std::vector<KnownMark>& KnownMarks() {
       {"fallback.waited_for_drain", "a request waited until fallback writes were decided"},
       {"fallback.written", "a node accepted a write in fallback"},
       {"figure8.shape", "a leader held uncommitted entries of an older term that were on a quorum"},
-      {"fork.beyond_repair", kRetired},
       {"fork.branch_adopted", "a restored node fetched entries that it had written and lost"},
-      {"fork.branch_merged", kRetired},
       {"fork.era_ended", "a namespace switched to strong after one of its nodes was restored"},
       {"fork.node_restored",
        "a node lost durable entries of an eventual namespace to an old disk image"},
-      {"fork.peer_yielded", kRetired},
-      {"fork.repaired_without_a_state", kRetired},
       {"forward.resent_over_leader_change", "a node resent a client's request to a new leader"},
       {"group.fell_asleep", "an idle group was quiesced"},
       {"group.woken_by_difference",
@@ -211,7 +205,6 @@ const std::vector<KnownMark>& KnownMarks() {
       {"kv.unknown_session_refused", "a request of an unknown session was refused"},
       {"kv.value_read_after_summary",
        "a batch needed the value of a row of which it had only the summary"},
-      {"late.fork_found", kRetired},
       {"late.gap_skipped", "a drain stepped over unreadable entries"},
       {"late.page_sent", "a node submitted late writes to a leader"},
       {"late.refresh_revived_key", "a late refresh brought back a key that had expired meanwhile"},
@@ -371,7 +364,6 @@ const std::vector<KnownMark>& KnownMarks() {
       {"repair.no_copy_left", "a node concluded that no member has an intact copy of an entry"},
       {"repair.origin_entry_fetched",
        "a node rewrote a damaged entry of an origin with a peer's copy"},
-      {"repair.other_branch_refused", kRetired},
       {"repair.read_error_after_write",
        "a read error followed the write of a batch, so its answer had to wait"},
       {"repair.read_past_gap",
@@ -408,14 +400,10 @@ const std::vector<KnownMark>& KnownMarks() {
       {"service.batch_of_connections", "transactions of several connections shared a batch"},
       {"service.batch_split", "a refused batch was sent again, one transaction at a time"},
       {"service.closed_with_requests", "a connection was closed with unanswered requests"},
-      {"service.delete_in_parts", "a large delete ran in parts, below cluster version 3"},
       {"service.eventual_sequence",
        "dependent reads and writes of a connection shared an eventual entry"},
-      {"service.legacy_write", "a transaction was sent as older commands, below cluster version 4"},
       {"service.new_version_in_batch",
        "a write got a new version within its batch, because a client is shown the one before"},
-      {"service.optimistic_conflict",
-       "such a transaction found its keys changed, and started again"},
       {"service.pipeline_in_one_batch", "consecutive writes of a connection shared a batch"},
       {"service.read_deferred", "a read was deferred for lack of buffer space"},
       {"service.read_waited_for_load",
@@ -468,7 +456,9 @@ const std::vector<KnownMark>& KnownMarks() {
       {"txn.saw_unmerged_write",
        "an eventual transaction saw a write of its node that was not merged yet"},
       {"txn.too_big", "a transaction exceeded a limit while it ran"},
-      {"version.raised_late", "the cluster version rose after other entries of the system group"},
+      {"version.founded_by_majority",
+       "a new cluster took the latest version although a founder was not linked"},
+      {"version.raised_late", "the cluster version rose after the cluster's first entry"},
       {"vote.lost_unsynced", "a node restarted without a vote or term that it had written"},
       {"watch.caught_up_from_behind",
        "a watch read changes that the other watches of its node had passed"},
@@ -490,12 +480,6 @@ bool IsMark(std::string_view name) {
       marks.begin(), marks.end(), name,
       [](const KnownMark& mark, std::string_view wanted) { return mark.name < wanted; });
   return at != marks.end() && at->name == name;
-}
-
-bool IsRetiredMark(std::string_view name) {
-  return std::ranges::any_of(KnownMarks(), [&](const KnownMark& mark) {
-    return mark.name == name && mark.about == kRetired;
-  });
 }
 
 std::string UnknownMark(std::string_view name) {

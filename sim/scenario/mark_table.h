@@ -17,8 +17,6 @@ struct KnownMark {
 
 const std::vector<KnownMark>& KnownMarks();
 bool IsMark(std::string_view name);
-// The state no longer exists in the product. A scenario may still name it, and its requirement is ignored.
-bool IsRetiredMark(std::string_view name);
 // `"name" is no mark; "other" is one`: why a name that is no mark is refused.
 std::string UnknownMark(std::string_view name);
 

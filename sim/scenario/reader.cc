@@ -54,6 +54,13 @@ std::int64_t ShortestOf(const DrawRule& period) {
   return shortest;
 }
 
+// Resolved scenarios of earlier releases also have the settings of old cluster versions that they never ran.
+bool HadNoEffect(const JsonInput& group, const JsonInput& setting) {
+  if (setting.path == "cluster.service.max_optimistic_attempts") return true;
+  const Json* const until = group.json.Find("old_release_until");
+  return setting.path == "cluster.old_version" && (until == nullptr || until->text == "0ns");
+}
+
 class ScenarioReader {
  public:
   explicit ScenarioReader(std::string_view file) {
@@ -93,6 +100,7 @@ class ScenarioReader {
  private:
   void ReadGroup(const JsonInput& in) {
     in.EachMember([&](const std::string& key, const JsonInput& value) {
+      if (resolved_ && HadNoEffect(in, value)) return;
       const int place = FindField(value.path);
       if (place >= 0) return ReadField(static_cast<std::size_t>(place), value);
       if (IsGroup(value.path)) return EnterGroup(value);

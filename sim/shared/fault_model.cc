@@ -215,8 +215,7 @@ bool FaultModel::IsSurvivable(const Outlook& outlook, GroupId group) const {
   if (!AreMinority(fragile, sets)) {
     const auto is_current = [&](const NodeSet& voters) { return voters == sets.front(); };
     return damage.fragile.empty() && damage.bad_entries.empty() &&
-           std::ranges::all_of(sets, is_current) && members_.version() >= kClusterVersion5 &&
-           CanRebuild(outlook, damage, sets.front());
+           std::ranges::all_of(sets, is_current) && CanRebuild(outlook, damage, sets.front());
   }
   const auto is_entry_safe = [&](const auto& entry) {
     return AreMinority(UnionOfNodes(fragile, entry.second), sets);

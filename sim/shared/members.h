@@ -61,7 +61,6 @@ class Members {
   NodeSet wanted() const;
   // The same, also by changes that are logged and not yet applied.
   std::vector<NodeSet> MaybeWanted() const;
-  ClusterVersion version() const { return catalogue_.model().version(); }
   // Whether it is a member in all that may be in force, or in any of it.
   bool IsSureMember(GroupId group, NodeId node) const;
   bool MayBeMember(GroupId group, NodeId node) const;

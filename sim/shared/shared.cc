@@ -52,7 +52,6 @@ service::Limits LimitsOf(const ServiceConfig& config) {
           .max_batch_txns = size(config.max_batch_txns),
           .max_write_bytes = size(config.max_write_bytes),
           .max_batch_bytes = size(config.max_batch_bytes),
-          .max_optimistic_attempts = size(config.max_optimistic_attempts),
           .max_long_read_bytes = size(config.max_long_read_bytes),
           .max_feed_bytes = size(config.max_feed_bytes),
           .lease_checkpoint_every = Duration{config.lease_checkpoint_ns},

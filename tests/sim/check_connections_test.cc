@@ -51,7 +51,6 @@ class ConnectionChecks : public ::testing::Test {
         connection_, {.request = {.kind = kind, .txn = std::move(txn), .reads_stale = reads_stale_},
                       .node = kNode,
                       .group = group_,
-                      .is_below_version3 = is_below_version3_,
                       .timeout_at = kTimeout,
                       .earliest_ms = kNowMs,
                       .latest_ms = kNowMs + 5});
@@ -65,7 +64,7 @@ class ConnectionChecks : public ::testing::Test {
   void CommitTxns(std::initializer_list<std::string> txns, std::uint64_t now_ms = kNowMs) {
     TxnBatchWriter batch({now_ms, 0});
     for (const std::string& txn : txns) batch.Add(DecodedTxn(txn));
-    Commit(DecodeCommand(std::move(batch).Finish()).value());
+    Commit(Transactions{std::move(batch).Finish().substr(1)});
   }
   void Take(const std::vector<Result>& results, MonoTime now = {}) {
     check_.OnResults(0, results, now);
@@ -82,7 +81,6 @@ class ConnectionChecks : public ::testing::Test {
   const std::string get_ = EncodedTxn({GetOp{"k"}});
   std::uint32_t connection_ = 0;
   GroupId group_ = kDefaultNamespace;
-  bool is_below_version3_ = false;
   bool reads_stale_ = false;
   std::set<NodeId> holders_;
   Index index_;
@@ -132,21 +130,8 @@ TEST_F(ConnectionChecks, AWriteMustHaveTheResultOfItsOwnTransaction) {
   EXPECT_EQ(found(), "CONN-1");
 }
 
-TEST_F(ConnectionChecks, AnOptimisticWriteMustFollowFromTheStateBeforeItsEntry) {
-  is_below_version3_ = true;
-  const std::string append = EncodedTxn({AppendOp{"k", "x"}});
-  Submit(append);
-  Commit(Batch{{{"k", std::monostate()}}, {{"k", "x"}}});
-  Take({DoneAt(1, 1, {.number = 1})});
-  EXPECT_EQ(found(), "");
-  Submit(append);
-  Commit(Batch{{{"other", std::monostate()}}, {{"k", "x"}}});
-  Take({DoneAt(2, 2, {.number = 1})});
-  EXPECT_EQ(found(), "CONN-1");
-}
-
 TEST_F(ConnectionChecks, AReadMustSeeWhatWasCommittedBeforeIt) {
-  Commit(Put{"k", "a"});
+  CommitTxns({put_a_});
   Submit(get_);
   Take({ReadAt(0, 0, {.status = OpStatus::kNotFound})});
   EXPECT_EQ(found(), "CONN-2");
@@ -161,11 +146,11 @@ TEST_F(ConnectionChecks, AWriteTakesEffectOnce) {
   EXPECT_EQ(found(), "CONN-3");
 }
 
-TEST_F(ConnectionChecks, ARefusedWriteTakesNoEffectInAnyForm) {
+TEST_F(ConnectionChecks, ARefusedWriteTakesNoEffect) {
   Submit(put_a_);
   Take({Refused(Refusal::kNoLeader)});
   EXPECT_EQ(found(), "");
-  Commit(Put{"k", "a"});
+  CommitTxns({put_a_});
   EXPECT_EQ(found(), "CONN-3");
 }
 
@@ -177,54 +162,12 @@ TEST_F(ConnectionChecks, WritesOfOneKeyKeepTheirOrderWithinAnEntry) {
   EXPECT_EQ(found(), "CONN-4");
 }
 
-// The entry is another client's. Its delete of the same key would give the same result.
-// Connection 0 deletes a key and puts "a"; connection 1 deletes it and puts "b". All four share a version 1 batch.
-class EqualDeletesInOneBatch : public ConnectionChecks {
- protected:
-  void CommitAndReply(const std::vector<BatchWrite>& writes) {
-    is_below_version3_ = true;
-    const std::string expired = EncodedTxn({PutOp{"k", "expired", {Ttl::Kind::kClusterTime, 1}}});
-    Submit(expired);
-    Submit(put_a_);
-    connection_ = 1;
-    Submit(expired);
-    Submit(put_b_);
-    Commit(Batch{{}, writes});
-    const std::vector<Result> results(2, DoneAt(1, 1));
-    check_.OnResults(1, results, {});
-    Take(results);
-  }
-};
-
-TEST_F(EqualDeletesInOneBatch, EitherMayBelongToEitherConnection) {
-  CommitAndReply({{"k", std::nullopt}, {"k", "a"}, {"k", std::nullopt}, {"k", "b"}});
-  EXPECT_EQ(found(), "");
-}
-
-TEST_F(EqualDeletesInOneBatch, ALaterPutMustNotPrecedeBoth) {
-  CommitAndReply({{"k", "a"}, {"k", std::nullopt}, {"k", std::nullopt}, {"k", "b"}});
-  EXPECT_EQ(found(), "CONN-4");
-}
-
-TEST_F(ConnectionChecks, ADeleteOfAnAbsentKeyMayFollowAReadOfItsIndex) {
-  is_below_version3_ = true;
-  const OpResult absent{.status = OpStatus::kNotFound};
-  const std::string erase = EncodedTxn({DeleteOp{"k"}});
-  connection_ = 1;
-  for (const std::string& txn : {put_a_, erase}) Submit(txn);
-  connection_ = 0;
-  for (const std::string& txn : {get_, erase}) Submit(txn);
-  Commit(Batch{{}, {{"k", "a"}, {"k", std::nullopt}}});
-  Take({ReadAt(1, 1, absent), DoneAt(1, 1, absent)});
-  EXPECT_EQ(found(), "");
-}
-
 TEST_F(ConnectionChecks, ADeleteOfAPresentKeyMustNotPrecedeAnEarlierRead) {
-  is_below_version3_ = true;
-  Commit(Put{"k", "a"});
+  const std::string erase = EncodedTxn({DeleteOp{"k"}});
+  PutA();
   Submit(get_);
-  Submit(EncodedTxn({DeleteOp{"k"}}));
-  Commit(Batch{{}, {{"k", std::nullopt}}});
+  Submit(erase);
+  CommitTxns({erase});
   Take({ReadAt(2, 2, {.status = OpStatus::kNotFound}), DoneAt(2, 2)});
   EXPECT_EQ(found(), "CONN-4");
 }

@@ -4,6 +4,8 @@
 #include "engine/eventual/collect.h"
 #include "engine/eventual/token.h"
 #include "sim/check/eras.h"
+#include "sim/history/connection_request.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::sim::check_eras_test {
 namespace {
@@ -58,25 +60,22 @@ class EraChecks : public ::testing::Test {
     eras.OnRequest(node, request);
   }
   void AskPut(NodeId node, std::uint64_t id, Token token = {}, Copies copies = kOneCopy) {
-    Ask(node, id, RequestKind::kWrite, EncodeCommand(Put{"k", "v"}), token, copies);
+    Ask(node, id, RequestKind::kWrite, OpsTxn({PutOp{"k", "v"}}), token, copies);
   }
   void AskGet(NodeId node, std::uint64_t id, Token token = {},
               ReadLevel level = ReadLevel::kLocal) {
-    Ask(node, id, RequestKind::kRead, EncodeQuery(Get{"k"}), token, kOneCopy, level);
+    Ask(node, id, RequestKind::kRead, GetTxn("k"), token, kOneCopy, level);
   }
-  void Tell(NodeId node, std::uint64_t id, const KvReply& reply, VersionVector shown) {
+  void Tell(NodeId node, std::uint64_t id, const OpResult& result, VersionVector shown) {
     Outcome outcome{.kind = OutcomeKind::kDone,
                     .refusal = Refusal::kNone,
                     .serial = {},
-                    .result = Payload(EncodeReply(reply))};
+                    .result = Payload(EncodeReply(ReplyToBatch({{.results = {result}}})))};
     outcome.token = Payload(Encode(Token{0, std::move(shown)}));
     eras.OnReply(node, RequestId(id), outcome);
   }
-  static KvReply Shows(Version version, std::optional<std::string> value) {
-    KvReply reply;
-    reply.status = value ? ReplyStatus::kOk : ReplyStatus::kNotFound;
-    reply.rows.push_back({"k", version, std::move(value)});
-    return reply;
+  static OpResult Shows(Version version, std::uint64_t expiry_ms = 0) {
+    return {.number = 1, .version = version, .expiry_ms = expiry_ms, .value = "v"};
   }
 
   Verdicts verdicts;
@@ -128,7 +127,7 @@ class RemovalChecks : public EraChecks {
   RemovalChecks() {
     AskPut(kA, 1);
     Make();
-    Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+    Tell(kA, 1, {}, Vector(1));
   }
   std::string RemoveA() {
     Configuration rest = ConfigurationOf({kB, NodeId(3)});
@@ -154,9 +153,9 @@ TEST_F(RemovalChecks, ALostMemberTakesItsWritesAlong) {
 TEST_F(EraChecks, WhatIsRightPasses) {
   AskPut(kA, 1);
   Make();
-  Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+  Tell(kA, 1, {}, Vector(1));
   AskGet(kA, 2, {0, Vector(1)});
-  Tell(kA, 2, Shows({0, 70, 1}, "v"), Vector(1));
+  Tell(kA, 2, Shows({0, 70, 1}), Vector(1));
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
   eras.OnDurable(kB, PersistSeq(2));
   eras.OnLeft(kB, kCarts, {0, EraHave{.have = Vector(1)}});
@@ -176,7 +175,7 @@ TEST_F(EraChecks, AnEraEndsWithAllThatWasHeld) {
 TEST_F(EraChecks, AnEraEndsWithWhatWasAcknowledged) {
   AskPut(kA, 1);
   Make();
-  Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+  Tell(kA, 1, {}, Vector(1));
   eras.OnEnded({kCarts, 0}, Index(9), {});
   EXPECT_EQ(found(), "SW-7");
 }
@@ -192,22 +191,19 @@ TEST_F(EraChecks, TheNextEraBeginsWithTheMergeOfTheCut) {
 TEST_F(EraChecks, ARowIsLeftOutOnceItIsOverAndNotBefore) {
   const EventualWrite write{.key = "k", .value = "v", .expiry_ms = 100, .replaced = {}};
   const Version version{0, 70, 1};
-  const auto read = [&](std::uint64_t date_ms, const KvReply& reply) {
+  const auto read = [&](std::uint64_t date_ms, const OpResult& reply) {
     AskGet(kA, date_ms);
     eras.OnQuery(kA, RequestId(date_ms), date_ms);
     Tell(kA, date_ms, reply, Vector(1));
   };
-  KvReply row = Shows(version, "v");
-  row.rows[0].expiry_ms = 100;
   Append(kA, 2, 1, {Stamp(70), Payload(EncodeWrites(std::span(&write, 1)))});
   eras.OnDurable(kA, PersistSeq(2));
-  read(99, row);
-  read(100, Shows({}, std::nullopt));
+  read(99, Shows(version, 100));
+  read(100, {.status = OpStatus::kNotFound});
   EXPECT_EQ(found(), "");
-  read(98, Shows({}, std::nullopt));
-  ASSERT_EQ(found(), "SW-16");
-  EXPECT_TRUE(verdicts.first()->what.ends_with(
-      R"(shows no row of "k"; expected from the merge of these entries: "k"@0.70.1="v" until 100)"))
+  read(98, {.status = OpStatus::kNotFound});
+  ASSERT_EQ(found(), "CONN-6");
+  EXPECT_TRUE(verdicts.first()->what.ends_with(R"("k"@0.70.1="v" until 100)"))
       << verdicts.first()->what;
 }
 
@@ -217,10 +213,8 @@ TEST_F(EraChecks, ARowThatIsOverIsNotShown) {
   eras.OnDurable(kA, PersistSeq(2));
   AskGet(kA, 1);
   eras.OnQuery(kA, RequestId(1), 100);
-  KvReply row = Shows({0, 70, 1}, "v");
-  row.rows[0].expiry_ms = 100;
-  Tell(kA, 1, row, Vector(1));
-  EXPECT_EQ(found(), "EXP-2");
+  Tell(kA, 1, Shows({0, 70, 1}, 100), Vector(1));
+  EXPECT_EQ(found(), "CONN-6");
 }
 
 TEST_F(EraChecks, AnEntryIsNotSentBeforeItIsDurable) {
@@ -264,7 +258,7 @@ TEST_F(EraChecks, AWriteFindsWhatItsClientHasSeen) {
   eras.OnDurable(kB, PersistSeq(3));
   VersionVector shown = Vector(1);
   shown.Raise(OriginId(2), OriginSeq(1));
-  Tell(kB, 1, Shows({0, 80, 2}, std::nullopt), shown);
+  Tell(kB, 1, {}, shown);
   EXPECT_EQ(found(), "TOKEN-1");
 }
 
@@ -291,21 +285,21 @@ TEST_F(EraChecks, WhatWasSaidToBeHeldIsHeldAfterARestart) {
 TEST_F(EraChecks, AWriteForTwoIsNotAcknowledgedByOne) {
   AskPut(kA, 1, {}, Copies(2));
   Make();
-  Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+  Tell(kA, 1, {}, Vector(1));
   EXPECT_EQ(found(), "SW-7");
 }
 
 TEST_F(EraChecks, AReadShowsTheMergeOfItsVector) {
   Make();
-  AskGet(kA, 1);
-  Tell(kA, 1, Shows({}, std::nullopt), Vector(1));
+  const KvReply absent = ReplyToBatch({{.results = {{.status = OpStatus::kNotFound}}}});
+  eras.OnShown(kA, {kCarts, 0}, Payload(GetTxn("k")), absent, Vector(1));
   EXPECT_EQ(found(), "SW-16");
 }
 
 TEST_F(EraChecks, NobodyIsShownLessThanItHasSeen) {
   Make();
   AskGet(kA, 1, {0, Vector(1)});
-  Tell(kA, 1, Shows({}, std::nullopt), {});
+  Tell(kA, 1, {.status = OpStatus::kNotFound}, {});
   EXPECT_EQ(found(), "TOKEN-1");
 }
 
@@ -314,9 +308,9 @@ TEST_F(EraChecks, AQuorumReadMissesNothingThatAMajorityHeld) {
   Make();
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
   eras.OnDurable(kB, PersistSeq(2));
-  Tell(kA, 1, Shows({0, 70, 1}, std::nullopt), Vector(1));
+  Tell(kA, 1, {}, Vector(1));
   AskGet(kB, 1, {}, ReadLevel::kQuorum);
-  Tell(kB, 1, Shows({}, std::nullopt), {});
+  Tell(kB, 1, {.status = OpStatus::kNotFound}, {});
   EXPECT_EQ(found(), "TOKEN-2");
 }
 
@@ -328,7 +322,7 @@ TEST_F(EraChecks, AWriteComesAfterWhatItsClientHasSeen) {
                AppendOrigin{kCarts, 0, OriginId(2), OriginSeq(1), {PutEntry(60, "k", "v")}});
   eras.OnDurable(kB, PersistSeq(2));
   AskPut(kB, 1, {0, Vector(1)});
-  Tell(kB, 1, Shows({0, 60, 2}, std::nullopt), two);
+  Tell(kB, 1, {}, two);
   EXPECT_EQ(found(), "TOKEN-1");
 }
 
@@ -341,7 +335,7 @@ TEST_F(EraChecks, ATokenForgetsNothing) {
   AskPut(kB, 1, {0, Vector(1)});
   VersionVector own;
   own.Raise(OriginId(2), OriginSeq(1));
-  Tell(kB, 1, Shows({0, 80, 2}, std::nullopt), own);
+  Tell(kB, 1, {}, own);
   EXPECT_EQ(found(), "TOKEN-1");
 }
 
@@ -444,29 +438,6 @@ TEST_F(EraChecks, WhoSkipsEntriesDoesNotSayThatItHoldsThem) {
   EXPECT_EQ(found(), "");
   eras.OnLeft(NodeId(3), kCarts, {0, EraHave{.have = Vector(1)}});
   EXPECT_EQ(found(), "SW-20b");
-}
-
-TEST_F(EraChecks, WhatIsAskedTwiceMayBeRefusedOnce) {
-  AskPut(kA, 1);
-  AskPut(kA, 2);
-  eras.OnReply(kA, RequestId(1),
-               {.kind = OutcomeKind::kNotApplied,
-                .refusal = Refusal::kClockSkewed,
-                .serial = {},
-                .result = {}});
-  Make();
-  EXPECT_EQ(found(), "");
-}
-
-TEST_F(EraChecks, WhatWasRefusedIsNoEntry) {
-  AskPut(kA, 1);
-  eras.OnReply(kA, RequestId(1),
-               {.kind = OutcomeKind::kNotApplied,
-                .refusal = Refusal::kClockSkewed,
-                .serial = {},
-                .result = {}});
-  Make();
-  EXPECT_EQ(found(), "I-81");
 }
 
 }  // namespace

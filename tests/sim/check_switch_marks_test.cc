@@ -8,9 +8,9 @@
 #include "engine/base/check.h"
 #include "engine/eventual/entry.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/v1/command.h"
 #include "engine/mode/switch.h"
 #include "sim/check/switch_marks.h"
+#include "tests/engine/txn_testing.h"
 
 namespace quorate::sim::check_switch_marks_test {
 namespace {
@@ -129,16 +129,16 @@ TEST_F(SwitchMarksOf, TheEndOfAStrongEraThatOnlyItsLeaderKnew) {
 
 TEST_F(SwitchMarksOf, AnOldPutOfAKeyThatIsDeleted) {
   marks.OnMode(kA, kCarts, {.mode = Mode::kStrong, .era = 1, .epoch = 3});
-  const auto command = [](const Command& what) {
+  const auto command = [](const std::string& what) {
     return quorate::Entry{Term(1), EntryKind::kCommand,
-                          Payload(EncodeEnvelope(SessionId(), SessionSeq(), EncodeCommand(what)))};
+                          Payload(EncodeEnvelope(SessionId(), SessionSeq(), what))};
   };
-  marks.OnApply(kA, kCarts, Index(9), command(Delete{"k"}));
+  marks.OnApply(kA, kCarts, Index(9), command(DeleteTxn("k")));
   marks.OnGossip(kA, kCarts, Sent(Entry(1, "other")));
   EXPECT_EQ(Times("mode.put_of_a_key_deleted_since"), 0);
   marks.OnGossip(kA, kCarts, Sent(Entry(2)));
   EXPECT_EQ(Times("mode.put_of_a_key_deleted_since"), 1);
-  marks.OnApply(kA, kCarts, Index(10), command(Put{"k", "v"}));
+  marks.OnApply(kA, kCarts, Index(10), command(PutTxn("k", "v")));
   marks.OnGossip(kA, kCarts, Sent(Entry(2)));
   EXPECT_EQ(Times("mode.put_of_a_key_deleted_since"), 1);
 }

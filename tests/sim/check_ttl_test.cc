@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "sim/check/expiry.h"
+#include "tests/engine/txn_testing.h"
 #include "tests/sim/fresh_replica.h"
 
 namespace quorate::sim::check_ttl_test {
@@ -76,7 +77,7 @@ TEST_F(ClusterTimeCheck, ATtlMayNotStartFromAWrongEstimate) {
   estimate.verified = false;
   ClientRequest write;
   write.id = RequestId(1);
-  write.payload = Payload(EncodeCommand(PutIfAbsent{"lock", "a", 70'000}));
+  write.payload = Payload(PutTxn("lock", "a", 70'000));
   check_.OnRequest(kA, estimate, write);
   check_.OnClock(kA, At(100'000, 0), Wakeup{});
   Outcome done;

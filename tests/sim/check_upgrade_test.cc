@@ -1,9 +1,6 @@
 // The checker of the cluster version reports what no correct cluster does, and nothing else.
 #include <gtest/gtest.h>
 
-#include "engine/kv/envelope.h"
-#include "engine/kv/txn.h"
-#include "engine/kv/v1/command.h"
 #include "sim/check/upgrade.h"
 #include "tests/sim/fresh_replica.h"
 
@@ -12,126 +9,67 @@ namespace {
 
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
+constexpr NodeId kC{3};
 
 class ClusterVersionCheck : public ::testing::Test {
  protected:
-  ClusterVersionCheck() { check_.OnBoot(kA, BootNumber(1), kClusterVersion2); }
+  ClusterVersionCheck() { check_.OnBoot(kA, BootNumber(1), kClusterVersion8); }
 
-  void Write(LogRecord record, ClusterVersion committed = kClusterVersion1) {
-    check_.OnStep(replica_, Wakeup{}, {Persist{PersistSeq(1), {std::move(record)}}}, committed);
+  void Log(Index index, const Entry& entry) {
+    const Persist write{PersistSeq(1), {AppendEntries{kSystemGroup, index, {entry}}}};
+    check_.OnStep(replica_, Wakeup{}, {write}, kBaseClusterVersion);
   }
-  void LogTheRise(Term term, ClusterVersion to = kClusterVersion2) {
-    const Entry rise{term, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(to))};
-    Write(AppendEntries{kSystemGroup, Index(1), {rise}});
+  void LogVersion(Index index, Term term = Term(1), ClusterVersion version = kClusterVersion8) {
+    Log(index, {term, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version))});
   }
-  void ConnectPeer(BootNumber boot, ClusterVersion supported) {
-    check_.OnBoot(kB, boot, supported);
-    check_.OnStep(replica_, LinkUp{kB, boot, LinkSession(1)}, {}, kClusterVersion1);
+  void Connect(NodeId peer, ClusterVersion supported, BootNumber boot = BootNumber(1)) {
+    check_.OnBoot(peer, boot, supported);
+    check_.OnStep(replica_, LinkUp{peer, boot, LinkSession(1)}, {}, kBaseClusterVersion);
   }
   std::string found() const { return verdicts_.first().value_or(Violation{}).id; }
 
-  Replica replica_ = FreshReplica({kA, kB});
+  Replica replica_ = FreshReplica({kA, kB, kC});
   Verdicts verdicts_;
   UpgradeCheck check_{verdicts_};
 };
-
-TEST_F(ClusterVersionCheck, ANewRecordNeedsTheRaisedVersion) {
-  Write(SetTimeFloor{1}, kClusterVersion2);
-  EXPECT_EQ(found(), "");
-  Write(SetTimeFloor{1}, kClusterVersion1);
-  EXPECT_EQ(found(), "VER-1");
-}
 
 TEST_F(ClusterVersionCheck, TheWaitingFlagNeedsVersion8) {
   AppendReply reply{Term(), AppendVerdict::kAccepted, Index(), Index(), EntryId()};
   reply.is_waiting = true;
   const Effects effects = {Send{kB, LinkSession(1), {}, {kDefaultNamespace, reply}}};
-  for (const ClusterVersion committed : {kClusterVersion7, kClusterVersion8}) {
+  for (const ClusterVersion committed : {kBaseClusterVersion, kClusterVersion8}) {
     Verdicts verdicts;
     UpgradeCheck(verdicts).OnStep(replica_, Wakeup{}, effects, committed);
-    EXPECT_EQ(verdicts.found(), committed == kClusterVersion7);
+    EXPECT_EQ(verdicts.found(), committed == kBaseClusterVersion);
   }
 }
 
-TEST_F(ClusterVersionCheck, WatermarksAndRecoveriesNeedVersion7) {
-  const auto send = [](Message message) {
-    return Send{kB, LinkSession(1), {}, {kDefaultNamespace, std::move(message)}};
-  };
-  AppendReply reply{Term(), AppendVerdict::kAccepted, Index(), Index(), EntryId()};
-  reply.is_recovering = true;
-  Heartbeat heartbeat;
-  heartbeat.items.emplace_back().ends_recovery = true;
-  const Effects effects = {
-      Persist{PersistSeq(1), {SetPastBoots{}}},
-      Persist{PersistSeq(1), {SetHardState{kDefaultNamespace, {Term(1), kA, true}}}}, send(reply),
-      send(heartbeat)};
-  for (const Effect& effect : effects) {
-    for (const ClusterVersion committed : {kClusterVersion6, kClusterVersion7}) {
-      Verdicts verdicts;
-      UpgradeCheck(verdicts).OnStep(replica_, Wakeup{}, {effect}, committed);
-      EXPECT_EQ(verdicts.found(), committed == kClusterVersion6);
-    }
-  }
-  check_.OnBatchLeft(replica_, {kA, kB, {}, {}, {}, PersistSeq(1)});
+TEST_F(ClusterVersionCheck, AClusterBeginsWithAVersion) {
+  Log(Index(1), {Term(1), EntryKind::kBarrier, {}});
   EXPECT_EQ(found(), "VER-1");
 }
 
-TEST_F(ClusterVersionCheck, ATransactionNeedsVersion3) {
-  const std::string envelope = EncodeEnvelope(SessionId(1), SessionSeq(1),
-                                              EncodeCommand(Transactions{}), 0, {}, SizeLimits{});
-  const AppendEntries append{
-      kDefaultNamespace, Index(1), {{Term(1), EntryKind::kSizedCommand, Payload(envelope)}}};
-  Write(append, kClusterVersion3);
+TEST_F(ClusterVersionCheck, OnlyTheFirstEntryMayLeaveOutAMember) {
+  Connect(kB, kClusterVersion8);
+  LogVersion(Index(1));
   EXPECT_EQ(found(), "");
-  Write(append, kClusterVersion2);
-  EXPECT_EQ(found(), "VER-1");
-}
-
-TEST_F(ClusterVersionCheck, ALeasedPutNeedsVersion4) {
-  TxnBatchWriter batch({});
-  batch.Add(LeasedPutOp{"k", "v", 7});
-  const std::string envelope =
-      EncodeEnvelope(SessionId(1), SessionSeq(1), std::move(batch).Finish(), 0, {}, SizeLimits{});
-  const AppendEntries append{
-      kDefaultNamespace, Index(1), {{Term(1), EntryKind::kSizedCommand, Payload(envelope)}}};
-  Write(append, kClusterVersion4);
-  EXPECT_EQ(found(), "");
-  Write(append, kClusterVersion3);
-  EXPECT_EQ(found(), "VER-1");
-}
-
-TEST_F(ClusterVersionCheck, ATaggedSessionOpeningNeedsVersion3) {
-  const auto opening = [](std::string_view tag) {
-    const Nonce nonce{kA, Incarnation(1), BootNumber(1), SessionSeq(1)};
-    const Entry entry{Term(1), EntryKind::kOpenSession, Payload(EncodeNonce(nonce, tag))};
-    return AppendEntries{kDefaultNamespace, Index(1), {entry}};
-  };
-  Write(opening(""), kClusterVersion1);
-  Write(opening(kImplicitSessionTag), kClusterVersion3);
-  EXPECT_EQ(found(), "");
-  Write(opening(kImplicitSessionTag), kClusterVersion2);
-  EXPECT_EQ(found(), "VER-1");
-}
-
-TEST_F(ClusterVersionCheck, EachVersionNeedsItsOwnSupport) {
-  ConnectPeer(BootNumber(1), kClusterVersion2);
-  LogTheRise(Term(1), kClusterVersion2);
-  EXPECT_EQ(found(), "");
-  LogTheRise(Term(1), kClusterVersion3);
+  LogVersion(Index(2), Term(2));
   EXPECT_EQ(found(), "VER-2");
 }
 
-TEST_F(ClusterVersionCheck, TheRiseNeedsEveryMemberConnected) {
-  LogTheRise(Term(1));
+TEST_F(ClusterVersionCheck, OnlyTheBaseVersionNeedsNoMajority) {
+  LogVersion(Index(1), Term(1), kBaseClusterVersion);
+  EXPECT_EQ(found(), "");
+  LogVersion(Index(1), Term(2));
   EXPECT_EQ(found(), "VER-2");
 }
 
 TEST_F(ClusterVersionCheck, TheRiseNeedsTheSupportOfEachMembersCurrentBoot) {
-  ConnectPeer(BootNumber(1), kClusterVersion2);
-  LogTheRise(Term(1));
+  for (const NodeId peer : {kB, kC}) Connect(peer, kClusterVersion8);
+  LogVersion(Index(2));
   EXPECT_EQ(found(), "");
-  ConnectPeer(BootNumber(2), kClusterVersion1);
-  LogTheRise(Term(2));
+  Connect(kB, kBaseClusterVersion, BootNumber(2));
+  LogVersion(Index(1), Term(2));
   EXPECT_EQ(found(), "VER-2");
 }
 

@@ -286,29 +286,6 @@ TEST_F(SerialCheck, FailedBatchOfDeletesMustNotTakeEffect) {
   EXPECT_EQ(found(), "I-81");
 }
 
-// Below cluster version 4, a node may log a put that has already expired as a batch with one delete.
-TEST_F(SerialCheck, FailedBatchOfDeletesIsNotConfusedWithATranslatedWrite) {
-  const Batch deletes{{}, {{"k", std::nullopt}}};
-  const Batch put{{}, {{"k", "unique"}}};
-  Fail(Invoke(1, KeyTxnOf(deletes)));
-  Fail(Invoke(2, KeyTxnOf(put)));
-  checker_.OnUntraceable(script_.at(Invoke(3, KeyTxnOf(Put{"k", "expired"}))),
-                         EncodedTxn({PutOp{"k", "expired"}}));
-  Commit(CommandEntry(0, 0, deletes));
-  EXPECT_EQ(found(), "nothing");
-  Commit(CommandEntry(0, 0, put));
-  EXPECT_EQ(found(), "I-81");
-}
-
-TEST_F(SerialCheck, TranslatedWriteDoesNotExcuseDeletesOfOtherKeys) {
-  const Batch deletes{{}, {{"k", std::nullopt}, {"other", std::nullopt}}};
-  Fail(Invoke(1, KeyTxnOf(deletes)));
-  checker_.OnUntraceable(script_.at(Invoke(2, KeyTxnOf(Put{"k", "expired"}))),
-                         EncodedTxn({PutOp{"k", "expired"}}));
-  Commit(CommandEntry(0, 0, deletes));
-  EXPECT_EQ(found(), "I-81");
-}
-
 TEST_F(SerialCheck, FailedDeleteIsNotConfusedWithABatchSentAsTheSameTransaction) {
   const std::string txn = EncodedTxn({DeleteOp{"k"}});
   Fail(InvokeAsTxn(1, Delete{"k"}, txn));

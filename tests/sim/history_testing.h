@@ -14,9 +14,11 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
 #include "sim/check/serial_check.h"
+#include "sim/client/key_operations.h"
+#include "sim/history/connection_request.h"
 #include "sim/history/history.h"
-#include "sim/history/old_commands.h"
 #include "tests/engine/fake_map.h"
+#include "tests/sim/commands.h"
 
 namespace quorate::sim {
 
@@ -95,13 +97,12 @@ class HandHistory {
   std::uint64_t event_ = 0;
 };
 
+inline Entry CommandEntry(std::uint64_t session, std::uint64_t seq, const KeyTxn& txn) {
+  return {Term(1), EntryKind::kCommand,
+          Payload(EncodeEnvelope(SessionId(session), SessionSeq(seq), EncodeKeyTxn(txn)))};
+}
 inline Entry CommandEntry(std::uint64_t session, std::uint64_t seq, const Command& command) {
-  Entry entry;
-  entry.term = Term(1);
-  entry.kind = EntryKind::kCommand;
-  entry.payload =
-      Payload(EncodeEnvelope(SessionId(session), SessionSeq(seq), EncodeCommand(command)));
-  return entry;
+  return CommandEntry(session, seq, KeyTxnOf(command));
 }
 inline Entry EntryOf(EntryKind kind) {
   Entry entry;
@@ -272,13 +273,13 @@ class AtomicRun {
   }
 
   static Entry EntryFor(const Operation& op, const KeyTxn& txn) {
-    return CommandEntry(op.session.value(), op.seq.value(), CommandOf(txn));
+    return CommandEntry(op.session.value(), op.seq.value(), txn);
   }
 
   Completion Answer(const Read& read) {
     Completion completion;
     completion.outcome = OutcomeClass::kOk;
-    completion.reply = *DecodeReply(machine_->Answer(EncodeQuery(QueryOf(read)))->bytes());
+    completion.reply = ReplyOf(read, machine_->Answer(DecodedTxn(TxnOf(read, true))).value());
     completion.serial = machine_->applied().index;
     completion.node = NodeId(1);
     return completion;

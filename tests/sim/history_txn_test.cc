@@ -137,7 +137,7 @@ TEST(OldCommands, SurviveConversionAndAHistoryFile) {
     HandHistory history;
     history.Invoke(1, DecodeKeyTxn(EncodeCommand(command)).value());
     const History read = ReadHistory(WriteHistory(history.history())).value();
-    EXPECT_EQ(CommandOf(std::get<KeyTxn>(read.operations.at(0).call)), command) << Render(command);
+    EXPECT_EQ(read.operations.at(0).call, Call(KeyTxnOf(command)));
   }
 }
 

@@ -380,43 +380,26 @@ TEST(LinSearchClaimedOrder, ProvesNothingWhenItViolatesRealTime) {
 using Rows = std::map<std::string, std::string>;
 
 // The sequential meaning of a command, written a third time, as plainly as can be.
-bool Run(const Command& command, Rows& rows, std::string& result) {
+bool Run(const KeyTxn& txn, Rows& rows, std::string& result) {
   const auto value = [&](const std::string& key) {
     return rows.contains(key) ? std::optional(rows[key]) : std::nullopt;
   };
-  return std::visit(
-      Match{
-          [&](const Put& c) { return rows[c.key] = c.value, true; },
-          [&](const PutIfAbsent& c) { return rows.emplace(c.key, c.value).second; },
-          [&](const Delete& c) { return rows.erase(c.key) == 1; },
-          [&](const CasValue& c) {
-            if (value(c.key) != c.expected) return false;
-            return rows[c.key] = c.value, true;
-          },
-          [&](const CasVersion&) { return false; },
-          [&](const SetExpiry&) { return false; },
-          [&](const Transactions&) { return false; },
-          [&](const Increment& c) {
-            std::int64_t number = 0;
-            const std::string text = value(c.key).value_or("0");
-            const auto end = text.data() + text.size();
-            if (std::from_chars(text.data(), end, number).ptr != end) return false;
-            return result = rows[c.key] = std::to_string(number + c.by), true;
-          },
-          [&](const Batch& c) {
-            for (const Condition& condition : c.conditions) {
-              const auto* text = std::get_if<std::string>(&condition.must_be);
-              if (value(condition.key) != (text ? std::optional(*text) : std::nullopt))
-                return false;
-            }
-            for (const BatchWrite& write : c.writes) {
-              rows.erase(write.key);
-              if (write.value) rows[write.key] = *write.value;
-            }
-            return true;
-          },
-      },
-      command);
+  if (txn.form == KeyTxn::Form::kDelete) return rows.erase(txn.writes[0].key) == 1;
+  if (txn.form == KeyTxn::Form::kIncrement) {
+    std::int64_t number = 0;
+    const std::string text = value(txn.writes[0].key).value_or("0");
+    const auto end = text.data() + text.size();
+    if (std::from_chars(text.data(), end, number).ptr != end) return false;
+    return result = rows[txn.writes[0].key] = std::to_string(number + txn.by), true;
+  }
+  for (const KeyCompare& compare : txn.compares) {
+    if (value(compare.key) != compare.value) return false;
+  }
+  for (const KeyWrite& write : txn.writes) {
+    rows.erase(write.key);
+    if (write.value) rows[write.key] = *write.value;
+  }
+  return true;
 }
 
 // What a client is told, in words that two executions can be compared by.
@@ -433,20 +416,16 @@ KvReply ReplyOf(const Call& call, Rows& rows) {
     return reply;
   }
   std::string sum;
-  const Command command = CommandOf(std::get<KeyTxn>(call));
-  const Batch* batch = std::get_if<Batch>(&command);
-  const bool done = Run(command, rows, sum);
-  if (batch != nullptr) {
+  const auto& txn = std::get<KeyTxn>(call);
+  const bool done = Run(txn, rows, sum);
+  if (!txn.has_one_key()) {
     if (!done) reply.status = ReplyStatus::kConditionFailed;
-    for (const BatchWrite& write : batch->writes) {
+    for (const KeyWrite& write : txn.writes) {
       if (done) reply.rows.push_back({write.key, {}, {}});
     }
     return reply;
   }
-  const std::string key = std::visit(
-      Match{[](const Batch&) { return std::string(); },
-            [](const Transactions&) { return std::string(); }, [](const auto& c) { return c.key; }},
-      command);
+  const std::string& key = txn.writes[0].key;
   if (done) {
     reply = Done(key);
     if (!sum.empty()) reply.rows[0].value = sum;
@@ -454,7 +433,7 @@ KvReply ReplyOf(const Call& call, Rows& rows) {
   }
   reply = rows.contains(key) ? Value(key, rows[key]) : Nothing(key);
   reply.status = ReplyStatus::kConditionFailed;
-  if (std::holds_alternative<Delete>(command)) reply.status = ReplyStatus::kNotFound;
+  if (txn.form == KeyTxn::Form::kDelete) reply.status = ReplyStatus::kNotFound;
   return reply;
 }
 

@@ -18,8 +18,6 @@ DECLARATIONS = {'engine/base/check.h', 'engine/base/check.cc', 'sim/shared/share
 BEYOND_THE_STANDARD_SUITE = {'mode.ended_with_other_rows', 'repair.restart_for_given_up_state',
                              'era.unreplicated_limit_reached', 'repair.read_past_gap',
                              'era.own_log_is_behind', 'era.tie_decided_by_content'}
-RETIRED = {'fork.beyond_repair', 'fork.branch_merged', 'fork.peer_yielded', 'fork.repaired_without_a_state',
-           'late.fork_found', 'repair.other_branch_refused'}
 
 
 def marks_of(root):
@@ -47,12 +45,12 @@ def main():
     wrong = [f'{name}: a call that names no mark' for name in unread]
     wrong += [f'{where}: reaches "{mark}", which is not in the table'
               for mark, where in reached.items() if mark not in table]
-    wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in {*reached, *RETIRED}]
+    wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in reached]
     required = {mark for suite in ('smoke', 'nightly', 'beyond')
                 for file in (root / 'scenarios' / suite).glob('*.json')
                 for mark in json.loads(file.read_text(encoding='utf-8')).get('marks', {}).get('min_share', {})}
     wrong += [f'"{mark}" is in the marks.min_share of no standard scenario'
-              for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE | RETIRED]
+              for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE]
     if table != sorted(table):
         wrong.append('the table is not in order')
     print('\n'.join(wrong) if wrong else f'ok: {len(table)} marks')

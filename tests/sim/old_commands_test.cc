@@ -10,11 +10,14 @@
 #include "engine/late/entry.h"
 #include "engine/rows/quota.h"
 #include "tests/engine/kv_testing.h"
+#include "tests/sim/commands.h"
 
 namespace quorate::old_commands_test {
 namespace {
 
 using S = ReplyStatus;
+using sim::Batch, sim::CasValue, sim::CasVersion, sim::Command, sim::Delete, sim::Increment,
+    sim::KeyWrite, sim::Put, sim::PutIfAbsent, sim::SetExpiry;
 
 // A row of a reply. At index 0 the key is absent.
 ReplyRow RowOf(std::string key, std::uint64_t index = 0, std::optional<std::string> value = {},
@@ -110,7 +113,7 @@ TEST(OldCommands, IncrementCountsFromZeroAndRefusesOtherValuesAndOverflow) {
 TEST(OldCommands, ABatchChecksTheStateBeforeAndWritesAllInOrderOrNothing) {
   OldLog log(KvLimits{.max_range_bytes = 1});
   log.Log(Batch{{}, {{"a", "1"}, {"b", "2"}}});
-  const std::vector<BatchWrite> writes = {{"c", "y"}, {"b", std::nullopt}, {"c", "z"}};
+  const std::vector<KeyWrite> writes = {{"c", "y"}, {"b", std::nullopt}, {"c", "z"}};
   EXPECT_EQ(
       log.Log(Batch{{{"a", std::string("1")}, {"b", At(2)}, {"a", std::monostate()}}, writes}),
       Replied(S::kConditionFailed, 1, {RowOf("b", 1, "2"), RowOf("a", 1)}));
@@ -201,6 +204,47 @@ TEST(OldCommands, ARetryGetsTheFirstReplyOrItsHead) {
   EXPECT_EQ(log.Read("n"), Absent());
 }
 
+TEST(OldCommands, HaveLeftRepliesThatAnswerTheRetryOfTheirTransaction) {
+  const PutOp put{"k", "v"};
+  const auto put_if = [&](const TxnCompare& compare) {
+    return TxnOf({put, VersionOp{}}, {compare}, {GetOp{"k", false}});
+  };
+  const auto then = [](const std::vector<TxnOp>& ops) { return TxnOf(ops); };
+  const std::vector<std::pair<Txn, Command>> cases = {
+      {then({put, VersionOp{}}), Batch{{}, {{"k", "v"}}}},
+      {put_if(IfAbsent("k")), Batch{{{"k", std::monostate()}}, {{"k", "v"}}}},
+      {put_if(IfValue("k", "old")), Batch{{{"k", std::string("old")}}, {{"k", "v"}}}},
+      {put_if(IfVersion("k", At(1))), Batch{{{"k", At(1)}}, {{"k", "v"}}}},
+      {then({GuardOp{IfAbsent("k")}, put}), PutIfAbsent{"k", "v"}},
+      {then({GuardOp{IfValue("k", "old")}, put}), CasValue{"k", "old", "v"}},
+      {then({DeleteOp{"k"}}), Delete{"k"}},
+      {then({IncrementOp{"k", 2}}), Increment{"k", 2}}};
+  for (const auto& [txn, command] : cases) {
+    for (const Put& before :
+         {Put{"other", "old"}, Put{"k", "old"}, Put{"k", "40"}, Put{"k", "9223372036854775807"}}) {
+      SCOPED_TRACE(Render(txn) + " after " + before.key + "=" + before.value);
+      OldLog old_log;
+      OldLog new_log;
+      old_log.Log(before);
+      new_log.Log(before);
+      EXPECT_EQ(v1::ResultOfStoredReply(txn, EncodeReply(old_log.Log(command))),
+                new_log.Do(EncodeTxns({txn})));
+    }
+  }
+  // The head of a reply gives only the results that follow from it.
+  const auto of_head = [](const Txn& txn, S status) {
+    const auto result = v1::ResultOfStoredReply(txn, EncodeReplyHead({status, Revision(4)}));
+    return result ? Render(*result) : "lost";
+  };
+  EXPECT_EQ(of_head(put_if(IfAbsent("k")), S::kOk), "ok rev=4 (ok) (ok)");
+  EXPECT_EQ(of_head(put_if(IfAbsent("k")), S::kConditionFailed),
+            "condition_failed rev=4 (skipped)");
+  EXPECT_EQ(of_head(then({put}), S::kConditionFailed), "lost");
+  EXPECT_EQ(of_head(then({DeleteOp{"k"}}), S::kOk), "lost");
+  EXPECT_EQ(of_head(then({DeleteOp{"k"}}), S::kNotFound), "ok rev=4 (not_found)");
+  EXPECT_EQ(of_head(then({DeleteOp{"k"}}), S::kOverQuota), "over_quota rev=4");
+}
+
 TEST(OldCommands, DeletesPassAFullDiskAndLeaveMarkersForLateWrites) {
   for (const auto& [command, only_deletes] : std::vector<std::pair<Command, bool>>{
            {Delete{"k"}, true}, {Batch{{}, {{"k", {}}}}, true}, {Put{"k", ""}, false}}) {
@@ -210,7 +254,7 @@ TEST(OldCommands, DeletesPassAFullDiskAndLeaveMarkersForLateWrites) {
     log.Log(command);
     EXPECT_EQ(log.map.Raw(kTestSpace, Table::kLate).size(), only_deletes ? 1U : 0U);
   }
-  EXPECT_FALSE(CommandOnlyDeletes(EncodeCommand(Batch{{}, {{"a", {}}, {"b", "v"}}})));
+  EXPECT_FALSE(CommandOnlyDeletes(sim::EncodeCommand(Batch{{}, {{"a", {}}, {"b", "v"}}})));
 }
 
 }  // namespace

@@ -5,13 +5,13 @@
 #include <functional>
 #include <set>
 
-#include "sim/history/old_commands.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/script_text.h"
 #include "sim/shrink/elsewhere.h"
 #include "sim/shrink/scenario_edits.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/world/run.h"
+#include "tests/sim/commands.h"
 
 namespace quorate::sim::shrink_test {
 namespace {
@@ -272,15 +272,15 @@ ScriptedOperation Operation(const Command& command) {
 TEST(Keys, GoWithAllThatIsAboutThem) {
   RunConfig config = WithFault(OperationAction{NodeId(1), "default", ScheduledOp::kPut, "c", "v"});
   config.script->operations = {Operation(Put{"a", "1"}), Operation(Increment{"b", 1}),
-                               Operation(Batch{{}, {BatchWrite{"a", "1"}, BatchWrite{"b", "2"}}}),
-                               Operation(Batch{{}, {BatchWrite{"b", "2"}}})};
+                               Operation(Batch{{}, {KeyWrite{"a", "1"}, KeyWrite{"b", "2"}}}),
+                               Operation(Batch{{}, {KeyWrite{"b", "2"}}})};
   config.script->operations.push_back(Operation(Put{}));
   config.script->operations.back().what = Read{Read::Form::kRange, "a", "z", 0};
   EXPECT_EQ(KeysOf(config), (std::vector<std::string>{"a", "b", "c"}));
   const RunConfig without = WithoutKeys(config, 1, 2);
   ASSERT_EQ(without.script->operations.size(), 3u);
   EXPECT_EQ(without.script->operations[0], config.script->operations[0]);
-  EXPECT_EQ(without.script->operations[1], Operation(Batch{{}, {BatchWrite{"a", "1"}}}));
+  EXPECT_EQ(without.script->operations[1], Operation(Batch{{}, {KeyWrite{"a", "1"}}}));
   EXPECT_EQ(without.script->operations[2], config.script->operations[4]);
   EXPECT_TRUE(without.schedule.empty());
   EXPECT_EQ(KeysOf(WithoutKeys(config, 0, 9)), std::vector<std::string>());

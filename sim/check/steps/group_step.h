@@ -74,7 +74,6 @@ struct GroupStep {
   const Input& input;
   const StepTraffic& traffic;
   Now now;
-  ClusterVersion version_before;
 
   const Options& options() const { return replica.options(); }
   WallTime date() const { return replica.clock().DateAt(now); }

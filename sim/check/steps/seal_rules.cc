@@ -28,17 +28,14 @@ void CheckSealRules(const GroupStep& step) {
   kSealRule(step,
             era.state().coverage().lost_refresh == Stamp() || step.eras.HasRestore(step.era_id()),
             "is going to merge all logs again, although no node was restored");
-  // A repair also compacts as far as a peer has, which may have applied more. A log with a boot ID proves version 7.
+  // A repair also compacts as far as a peer has, which may have applied more.
   step.Recorded<DropOriginPrefix>([&](const DropOriginPrefix& drop) {
-    if (drop.skips || drop.era != era.era() || drop.origin.boot == BootId()) return;
+    if (drop.skips || drop.era != era.era()) return;
     kSealRule(step, step.eras.Needed(step.era_id()).Holds({drop.origin, drop.upto.seq}),
               "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no entry covers");
   });
-  if (step.replica.cluster_version() < kClusterVersion7) return;
   step.Emitted<Prepare>([&](const Prepare&) {
-    // A step can write first and raise the version afterwards.
-    kSealRule(step, era.logs().own().boot != BootId() || step.version_before < kClusterVersion7,
-              "writes to the log of a former boot");
+    kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");
   });
   step.Proposed([&](Index, const Entry& entry) {
     const std::string_view bytes = entry.payload.bytes();

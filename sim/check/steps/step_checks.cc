@@ -72,7 +72,6 @@ struct StepSplitter {
   OverdueTimer overdue_timer = {};
   // Before the step:
   bool had_cluster_time = false;
-  std::optional<ClusterVersion> version = {};
 };
 
 ReplicaRules& StepSplitter::RulesOf(GroupId group) {
@@ -152,7 +151,6 @@ void StepSplitter::AddEffect(const Effect& effect) {
 void FinishSplitStep(StepSplitter& process, const Replica& replica, const Effects& effects) {
   process.in_step.clear();
   process.had_cluster_time = replica.clock().verified();
-  process.version = replica.cluster_version();
   for (const Effect& effect : effects) {
     if (const auto* const reply = std::get_if<Reply>(&effect))
       process.requests.erase(reply->request);
@@ -219,8 +217,7 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
                          before,
                          input,
                          rules->traffic,
-                         now,
-                         process.version.value_or(replica.cluster_version())};
+                         now};
     rules->snapshots.OnStep(step);
     rules->leadership.OnStep(step);
     rules->proposals.OnStep(step);
