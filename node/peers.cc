@@ -35,6 +35,19 @@ std::optional<Endpoint> OtherAddress(const PeerSettings& settings, NodeId id, co
   return also->second;
 }
 
+const char* TextOfForeignHello(RejectReason reason, const HelloFrame& hello) {
+  if (reason == RejectReason::kOtherCluster) {
+    return "handshake rejected: the node has this cluster's name but not its ID, so it may belong "
+           "to another cluster";
+  }
+  if (hello.protocol < kProtocolVersion) {
+    return "handshake rejected: the node uses an old peer protocol; if this repeats, it runs "
+           "release 0.5.0 or earlier, which cannot link with this one: stop all nodes, copy their "
+           "data directories, and start this release on each";
+  }
+  return "handshake rejected: the node has not shown this cluster's ID";
+}
+
 }  // namespace
 
 class Peers::Carrier final : public Waiter {
@@ -119,7 +132,7 @@ class Peers::Carrier final : public Waiter {
       peers_.lost_frames_ += EncodeBatch(*frame, FrameLimits{}, out);
   }
   void WritePiece() {
-    SendQueue::Piece piece = queue_.Pop(peers_.may_split_);
+    SendQueue::Piece piece = queue_.Pop();
     Outgoing outgoing{peer_, queue_.session(), std::move(piece.messages)};
     if (piece.count == 1) return Encode(std::move(outgoing), stream_.out());
     if (piece.index == 0) split_frame_ = Split(std::move(outgoing));
@@ -430,15 +443,12 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
     return false;
   }
   if (foreign && hello->cluster == settings_.self.cluster) {
-    // A member that does not know the cluster's ID yet learns from the reply which protocol to use.
+    // A new member, or a node of release 0.6.0, learns from the reply which protocol to use.
     if (foreign != RejectReason::kOtherCluster) {
       carrier.out().append(EncodeFrame(links_.link(hello->from)->Hello()));
       carrier.Flush();
     }
-    Drop(carrier, foreign == RejectReason::kOtherCluster
-                      ? "handshake rejected: the node has this cluster's name but not its ID, so "
-                        "it may belong to another cluster"
-                      : "handshake rejected: the node has not shown this cluster's ID");
+    Drop(carrier, TextOfForeignHello(*foreign, *hello));
     return false;
   }
   // A copy of an old disk, or one that was begun anew, must not take the place of the member itself. It is told who is.

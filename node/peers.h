@@ -57,11 +57,7 @@ class Peers final : public WirePort, private Waiter {
   // For connections from now on.
   void SetTls(std::shared_ptr<const TlsContext> tls) { settings_.tls = std::move(tls); }
 
-  // From version 3 on, every member understands fragments.
-  void SetCluster(ClusterVersion version, ClusterId id) {
-    may_split_ |= version >= kClusterVersion3;
-    links_.SetCluster(version, id);
-  }
+  void SetCluster(ClusterVersion version, ClusterId id) { links_.SetCluster(version, id); }
 
   void SetDisk(PersistSeq synced, bool has_recorded_old_disk) {
     links_.SetDisk(synced, has_recorded_old_disk);
@@ -142,7 +138,6 @@ class Peers final : public WirePort, private Waiter {
   Resolver resolver_;
   std::size_t lookups_ = 0;
   bool enabled_ = false;
-  bool may_split_ = false;
 };
 
 }  // namespace quorate

@@ -89,7 +89,7 @@ void PutHello(const HelloFrame& hello, std::string& out) {
     encoder.Varint(hello.seen_after.value());
   }
   if (hello.protocol >= kProtocolWithClusterId) encoder.U64(hello.cluster_id.value());
-  if (hello.protocol < kProtocolWithWatermarks) return;
+  if (hello.protocol < kProtocolVersion) return;
   encoder.Varint(hello.heard.boot.value());
   encoder.Varint(hello.heard.writes.value());
   if (hello.protocol >= kProtocolWithRestores) encoder.Varint(hello.restores);
@@ -111,7 +111,7 @@ absl::StatusOr<Frame> GetHello(std::string_view body) {
     hello.seen_after = BootNumber(in.Varint());
   }
   if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = ClusterId(in.U64());
-  if (hello.protocol >= kProtocolWithWatermarks)
+  if (hello.protocol >= kProtocolVersion)
     hello.heard = {BootNumber(in.Varint()), PersistSeq(in.Varint())};
   if (hello.protocol >= kProtocolWithRestores) hello.restores = GetU32(in);
   if (!in.done() || has_seen > 1) return absl::InvalidArgumentError("malformed hello");

@@ -27,21 +27,18 @@
 namespace quorate {
 
 inline constexpr std::uint8_t kFrameVersion = 1;  // layout of frames. Stored: do not renumber
-// A hello names the oldest peer protocol that its sender speaks, and a link starts in it. What both sides support beyond
-// that is negotiated over the link (engine/version.h). Protocol 2 is cluster version 1. Stored likewise.
-inline constexpr std::uint32_t kProtocolVersion = 2;
-// Protocol 4 is cluster version 4. Its hellos carry the cluster's ID.
+// Peer protocols have the numbers of their cluster versions (engine/version.h). Stored likewise. A link starts in this one. Hellos
+// of older ones are only decoded and answered: a node of release 0.6.0 may greet with one, and then adopts that of the answer.
+inline constexpr std::uint32_t kProtocolVersion = 7;
 inline constexpr std::uint32_t kProtocolWithClusterId = 4;
-// Each later protocol has the number of its cluster version, too.
-inline constexpr std::uint32_t kProtocolWithWatermarks = 7;
 inline constexpr std::uint32_t kProtocolWithRestores = 8;
 inline constexpr std::uint32_t kNewestProtocolVersion = 8;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,
   kBatch = 2,
-  kFragment = 3,      // part of the bytes of one batch; from cluster version 3
-  kCountedBatch = 4,  // a batch with `synced`; from cluster version 7
+  kFragment = 3,      // part of the bytes of one batch
+  kCountedBatch = 4,  // a batch with `synced`
 };
 
 // One attempt of a node to be linked with one peer. Never given twice: the incarnation tells data
@@ -69,8 +66,8 @@ struct HelloFrame {
   // The life before that attempt's, as the disk knows it that it was lived on; 0: it was the first.
   BootNumber conn_after = {};
   BootNumber seen_after = {};  // 0 without `seen`
-  ClusterId cluster_id = {};   // from protocol 4; 0: the sender does not know it yet
-  Watermark heard = {};  // from protocol 7: the greatest that the receiver's batches have shown
+  ClusterId cluster_id = {};   // 0: the sender does not know it yet
+  Watermark heard = {};        // the greatest that the receiver's batches have shown
   std::uint32_t restores = 0;  // from protocol 8: `LinkOptions::restores`
   friend bool operator==(const HelloFrame&, const HelloFrame&) = default;
 };

@@ -136,7 +136,7 @@ void Link::SetRestores(std::uint32_t restores) {
 
 void Link::SetCluster(ClusterVersion version, ClusterId id) {
   static_assert(kNewestProtocolVersion == kLatestClusterVersion.value());
-  if (version >= kClusterVersion4) protocol_ = std::max(protocol_, version.value());
+  protocol_ = std::max(protocol_, version.value());
   cluster_id_ = id;
 }
 
@@ -148,12 +148,11 @@ std::optional<RejectReason> Link::WhyForeign(const HelloFrame& hello) const {
     const bool is_new = hello.cluster_id == ClusterId() && hello.restores == 0;
     return is_new ? RejectReason::kOtherProtocol : RejectReason::kOtherRestore;
   }
-  if (protocol_ >= kProtocolWithWatermarks && hello.protocol < kProtocolWithWatermarks)
-    return RejectReason::kOtherProtocol;
-  if (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_) return std::nullopt;
-  if (hello.cluster_id != ClusterId()) return RejectReason::kOtherCluster;
-  if (hello.protocol < kProtocolWithClusterId) return RejectReason::kOtherProtocol;
-  return peer_has_cluster_id_ ? std::optional(RejectReason::kOtherDisk) : std::nullopt;
+  const bool is_id_missing = cluster_id_ != ClusterId() && hello.cluster_id != cluster_id_;
+  if (is_id_missing && hello.cluster_id != ClusterId()) return RejectReason::kOtherCluster;
+  if (hello.protocol < kProtocolVersion) return RejectReason::kOtherProtocol;
+  if (is_id_missing && peer_has_cluster_id_) return RejectReason::kOtherDisk;
+  return std::nullopt;
 }
 
 // Why a hello changes nothing here, if so.
@@ -161,15 +160,13 @@ std::optional<RejectReason> Link::Judge(MonoTime now, const HelloFrame& hello) c
   if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
   if (hello.from != peer_ || hello.to != self_) return RejectReason::kOtherNode;
   if (const std::optional<RejectReason> foreign = WhyForeign(hello)) return foreign;
-  if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
-    return RejectReason::kOtherProtocol;
+  if (hello.protocol > kNewestProtocolVersion) return RejectReason::kOtherProtocol;
   const std::optional<RejectReason> past = IsPast(hello);
   if (past.value_or(RejectReason::kOtherDisk) == RejectReason::kOtherDisk &&
       IsOfSecondCopy(now, hello))
     return RejectReason::kSecondCopy;
   // A new member learns the cluster's ID over this link. The peer refuses it until its recovery is durable.
-  const bool is_joining = cluster_id_ == ClusterId() && hello.cluster_id != ClusterId() &&
-                          hello.protocol >= kProtocolWithWatermarks;
+  const bool is_joining = cluster_id_ == ClusterId() && hello.cluster_id != ClusterId();
   if (past && !(past == RejectReason::kOtherDisk && (AllowsRecovery(hello) || is_joining)))
     return past;
   if (!hello.seen.has_value()) return std::nullopt;
@@ -182,24 +179,22 @@ std::optional<RejectReason> Link::Judge(MonoTime now, const HelloFrame& hello) c
   if (*hello.seen > conn_ || was_resumed) return RejectReason::kOwnPast;
   if (AllowsRecovery(hello)) return std::nullopt;
   // Until it is enabled, this side may not know the cluster's ID. A later hello repeats the claim.
-  if (!enabled_ && hello.protocol >= kProtocolWithWatermarks) return std::nullopt;
+  if (!enabled_) return std::nullopt;
   if (HasForgotten(conn_, after_, *hello.seen) || FindLostWatermark(hello))
     return RejectReason::kOwnPast;
   return std::nullopt;
 }
 
-// Both sides know the cluster's ID, and one of them knows that it has reached version 7.
+// Both sides know the cluster's ID.
 bool Link::AllowsRecovery(const HelloFrame& hello) const {
-  return cluster_id_ != ClusterId() && hello.cluster_id == cluster_id_ &&
-         std::max(protocol_, hello.protocol) >= kProtocolWithWatermarks;
+  return cluster_id_ != ClusterId() && hello.cluster_id == cluster_id_;
 }
 
 // A boot is durable before it says hello, so the boot that the peer has accepted is a claim too.
 std::optional<Watermark> Link::FindLostWatermark(const HelloFrame& hello) const {
-  if (has_recorded_old_disk_ || !hello.seen || hello.seen->incarnation != conn_.incarnation ||
-      std::max(protocol_, hello.protocol) < kProtocolWithWatermarks)
+  if (has_recorded_old_disk_ || !hello.seen || hello.seen->incarnation != conn_.incarnation)
     return std::nullopt;
-  // A disk from before version 7 knows only its last boot, but it has never announced a count.
+  // A disk that has just been migrated knows only its last boot, but it has never announced a count.
   const bool has_counted = past_boots_.back().writes != PersistSeq();
   for (const Watermark claim : {hello.heard, Watermark{hello.seen->boot, {}}}) {
     if (claim.boot == conn_.boot) continue;
@@ -242,7 +237,7 @@ void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
       SayUnlessJustSaid(now, out);
     return;
   }
-  protocol_ = std::max(protocol_, hello.protocol >= kProtocolWithClusterId ? hello.protocol : 0);
+  protocol_ = std::max(protocol_, hello.protocol);
   peer_has_cluster_id_ |= hello.cluster_id != ClusterId();
   Accept(now, hello, out);
   const bool knows_mine = enabled_ && hello.seen == conn_;  // before that, nobody can: a forgery
@@ -262,19 +257,13 @@ void Link::OnBatch(MonoTime now, BatchFrame&& batch, LinkOutputs& out) {
     return;
   }
   // The hello that was lost or overtaken may have been the one that shows an old disk or a resumed machine.
-  const bool awaits_hello =
-      !up_ && (protocol_ >= kProtocolWithWatermarks || batch.synced != PersistSeq());
-  if (!enabled_ || batch.to_conn != conn_ || batch.from_conn != peer_conn_ || awaits_hello) {
+  if (!up_ || batch.to_conn != conn_ || batch.from_conn != peer_conn_) {
     out.emplace_back(FrameRejected{peer_, RejectReason::kOtherSession});
     if (!up_)
       SayUnlessJustSaid(now,
                         out);  // the peer can be heard, and still lives in a session that is over
     return;
   }
-  // The peer packs batches only once it knows that this side accepted its attempt, and with the attempt of
-  // this side that it has accepted itself: it is up, in this very pair. Its answer was lost or overtaken.
-  if (batch.synced != PersistSeq()) protocol_ = std::max(protocol_, kProtocolWithWatermarks);
-  if (!up_) GoUp(now, out);
   heard_at_ = now;
   peer_life_->heard = std::max(peer_life_->heard, {batch.from_conn.boot, batch.synced});
   out.emplace_back(FrameReceived{peer_, last_session_, std::move(batch.messages)});
@@ -298,9 +287,7 @@ void Link::GoUp(MonoTime now, LinkOutputs& out) {
   next_hello_ = kNever;
   Life life{peer_conn_->incarnation, peer_conn_->boot, peer_after_};
   // The peer may crash before it has recorded that its disk is old.
-  if (protocol_ >= kProtocolWithWatermarks && peer_life_ &&
-      peer_life_->incarnation == life.incarnation)
-    life.heard = peer_life_->heard;
+  if (peer_life_ && peer_life_->incarnation == life.incarnation) life.heard = peer_life_->heard;
   peer_life_ = life;
   out.emplace_back(LinkUp{peer_, peer_conn_->boot, last_session_});
 }
@@ -320,8 +307,7 @@ void Link::Say(MonoTime now, LinkOutputs& out) {
 }
 
 HelloFrame Link::Hello() const {
-  const bool returns_watermark = protocol_ >= kProtocolWithWatermarks && peer_life_ &&
-                                 peer_life_->incarnation == peer_conn_->incarnation;
+  const bool returns_watermark = peer_life_ && peer_life_->incarnation == peer_conn_->incarnation;
   return {.from = self_,
           .to = peer_,
           .cluster = cluster_,

@@ -3,9 +3,9 @@
 // Model: one side of the link to one peer, over a carrier that may lose, duplicate, delay and reorder whole
 //   frames. Each side counts its attempts (`ConnNumber`). A hello says "this is my attempt; I have accepted
 //   that one of yours". A side is *up* when it knows that the peer has accepted its current attempt: it got
-//   a hello that repeats it, or a batch addressed to it. A link's life, the *session*, is one pair of
+//   a hello that repeats it. A link's life, the *session*, is one pair of
 //   attempts. Every batch names both and is taken only if both are the current ones.
-//       down ── hello or batch that repeats my attempt ──▶ up (next session)
+//       down ── hello that repeats my attempt ──▶ up (next session)
 //       up ── the peer's next attempt, or Reset ──▶ down
 //   A peer's hello that shows a new attempt *and* repeats mine ends one session and begins the next.
 //   Why both numbers: (1) A and B are linked, A sends m. (2) A restarts and links again. (3) m arrives: with
@@ -15,16 +15,15 @@
 //   session frames may be lost, doubled and reordered: Raft bears that.
 // Two copies of one node: a side that is up refuses every other boot of its peer while the present one still answers. A node
 //   that stays refused in favour of another boot reports that (`displaced_by`). If the peer has seen a later boot and is not linked
-//   with it any more, the node needs a greater boot number (`later_boot`), and then recovers like an old disk. Below protocol 7
-//   there is no recovery, so a life whose disk has forgotten an earlier one that a peer knows is refused for good (kOwnPast).
-// Old disks, from protocol 7: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
+//   with it any more, the node needs a greater boot number (`later_boot`), and then recovers like an old disk. Until the cluster
+//   has an ID there is no recovery, so a life whose disk has forgotten an earlier one that a peer knows is refused for good (kOwnPast).
+// Old disks: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
 //   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
 //   it meanwhile, but keeps that watermark until a batch of the new boot arrives. A greater count of *this* boot than was sent
 //   means that the machine was resumed from a snapshot of its memory, which no recovery covers (kOwnPast). Only hellos show
 //   these, so a batch brings no link up.
 // Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
-//   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
-//   lags then repeats it in the newer protocol. A cluster that was restored as a whole has the ID of the one that it was copied
+//   that has never shown one. A cluster that was restored as a whole has the ID of the one that it was copied
 //   from, so hellos must also agree on the number of such restores.
 // Liveness: a side that is not up says hello again and again, doubling its pause up to a limit; one that is
 //   up answers. So both come up once enough frames get through. Silence ends no session: the driver calls

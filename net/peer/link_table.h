@@ -42,8 +42,6 @@ class LinkTable {
   // Added again later, its attempts and sessions go on rising.
   void RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out);
 
-  // From version 4 on, hellos name protocol 4, so that release 0.2.0 cannot link. It would skip the transactions that it
-  // cannot decode. Requires: `id` is 0 below version 4.
   void SetCluster(ClusterVersion version, ClusterId id);
 
   // As `Replica::synced_writes` and `Replica::has_recorded_old_disk`.
@@ -92,7 +90,7 @@ class LinkTable {
   BootNumber boot_;
   LinkOptions options_;
   bool enabled_ = false;
-  ClusterVersion version_ = kClusterVersion1;
+  ClusterVersion version_ = kBaseClusterVersion;
   ClusterId cluster_id_;
   NodeSet guests_;
   NodeSet

@@ -44,13 +44,13 @@ std::size_t SendQueue::Push(LinkSession session, std::vector<PeerMessage> messag
   return dropped;
 }
 
-SendQueue::Piece SendQueue::Pop(bool may_split) {
+SendQueue::Piece SendQueue::Pop() {
   REQUIRE(!empty());
   if (!control_.empty()) return TakeWhole(control_);
   while (true) {  // the lane that is being split is never skipped
     const Lane lane = turns_.front();
     turns_.pop_front();
-    std::optional<Piece> piece = TakeTurn(lane, may_split);
+    std::optional<Piece> piece = TakeTurn(lane);
     if (lanes_.at(lane).empty() && !(split_ && split_->lane == lane)) {
       lanes_.erase(lane);
     } else {
@@ -60,15 +60,14 @@ SendQueue::Piece SendQueue::Pop(bool may_split) {
   }
 }
 
-std::optional<SendQueue::Piece> SendQueue::TakeTurn(Lane lane, bool may_split) {
+std::optional<SendQueue::Piece> SendQueue::TakeTurn(Lane lane) {
   if (split_ && split_->lane == lane) {
     Piece piece = split_->next;
     if (++split_->next.index == piece.count) split_.reset();
     return piece;
   }
   std::deque<PeerMessage>& messages = lanes_.at(lane);
-  if (!may_split || ApproximateBytes(messages.front()) <= limits_.piece_bytes)
-    return TakeWhole(messages);
+  if (ApproximateBytes(messages.front()) <= limits_.piece_bytes) return TakeWhole(messages);
   if (split_) return std::nullopt;
   Piece piece = TakeWhole(messages);
   piece.count = (piece.bytes + limits_.piece_bytes - 1) / limits_.piece_bytes;

@@ -37,8 +37,8 @@ class SendQueue {
 
   // Returns how many of the messages were dropped. Those of an earlier session are discarded.
   std::size_t Push(LinkSession session, std::vector<PeerMessage> messages);
-  // `may_split`: the receiver understands fragments. Requires: !empty().
-  Piece Pop(bool may_split);
+  // Requires: !empty().
+  Piece Pop();
 
   bool empty() const { return control_.empty() && turns_.empty(); }
   LinkSession session() const { return session_; }
@@ -53,7 +53,7 @@ class SendQueue {
 
   Piece TakeWhole(std::deque<PeerMessage>& messages);
   // nullopt: its first message must wait until another one has been split.
-  std::optional<Piece> TakeTurn(Lane lane, bool may_split);
+  std::optional<Piece> TakeTurn(Lane lane);
 
   SendLimits limits_;
   LinkSession session_;

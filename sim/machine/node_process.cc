@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "engine/base/match.h"
-#include "sim/check/upgrade.h"
 #include "sim/machine/background_reads.h"
 #include "sim/machine/resp_adapter.h"
 #include "sim/machine/tell_step.h"
@@ -271,10 +270,7 @@ void NodeProcess::Send(Outgoing outgoing) {
   const LinkSession session = outgoing.session;
   std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
   if (!frame) return;  // its link is over
-  shared_.Watch([&](Invariants& watch) {
-    watch.OnBatchLeft(id_, *frame);
-    watch.upgrade().OnBatchLeft(host_.replica(), *frame);
-  });
+  shared_.Watch([&](Invariants& watch) { watch.OnBatchLeft(id_, *frame); });
   for (const PeerMessage& message : frame->messages) {
     if (const auto* chunk = std::get_if<SnapshotChunk>(&message.message)) {
       shared_.serial.OnChunk(id_, message.group, *chunk);
@@ -338,9 +334,6 @@ void NodeProcess::FinishTurn() {
 void NodeProcess::AfterTurn() {
   if (host_.stopped()) return adapter_.ResetAll();
   hardware_.disk_faults.OnTurn(host_.replica());
-  const ClusterVersion version = host_.replica().cluster_version();
-  if (shared_.config.network.bandwidth != 0 && version >= kClusterVersion3)
-    uplink_.AllowFragments();
   ScheduleWork();
   ScheduleTimers();
   ScheduleService();

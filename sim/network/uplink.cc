@@ -41,7 +41,7 @@ void Uplink::Advance(NodeId to, Line& line) {
   while (!line.piece || line.done_at <= now) {
     if (line.piece) Deliver(to, line);
     if (line.queue.empty()) return;
-    line.piece = line.queue.Pop(may_split_);
+    line.piece = line.queue.Pop();
     line.session = line.queue.session();
     const auto bytes = static_cast<std::int64_t>(line.piece->bytes) + kFrameOverheadBytes;
     const std::int64_t end = now + bytes * 1'000'000'000 / shared_.config.network.bandwidth;

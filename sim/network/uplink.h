@@ -25,7 +25,6 @@ class Uplink {
   void Advance();
   // nullopt: nothing is being transmitted.
   std::optional<std::int64_t> NextDue() const;
-  void AllowFragments() { may_split_ = true; }
 
  private:
   struct Line {
@@ -45,7 +44,6 @@ class Uplink {
   NodeId self_;
   LinkTable& links_;
   std::map<NodeId, Line> lines_;
-  bool may_split_ = false;
 };
 
 }  // namespace quorate::sim

@@ -216,7 +216,6 @@ inline EraGossip AnyGossip() {
       gossip.message = EraHave{AnyVector(),      AnyFlag(),    AnyU64(),  Any<Index>(),  AnyFlag(),
                                Digest{AnyU64()}, Any<Index>(), AnyFlag(), Any<NodeId>(), AnyU64()};
       if (AnyFlag()) std::get<EraHave>(gossip.message).refresh_floor = AnyVector();
-      if (AnyFlag()) std::get<EraHave>(gossip.message).adoptions = AnyU64();
       if (AnyFlag()) {
         std::get<EraHave>(gossip.message).writer = {Any<OriginId>(), BootId(1 + AnySize(1000))};
         std::get<EraHave>(gossip.message).writers = Digest{AnyU64()};
@@ -410,8 +409,7 @@ inline rc::Gen<Frame> Frames() {
         hello.seen_after = Any<BootNumber>();
       }
       if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = Any<ClusterId>();
-      if (hello.protocol >= kProtocolWithWatermarks)
-        hello.heard = {Any<BootNumber>(), Any<PersistSeq>()};
+      if (hello.protocol >= kProtocolVersion) hello.heard = {Any<BootNumber>(), Any<PersistSeq>()};
       if (hello.protocol >= kProtocolWithRestores)
         hello.restores = static_cast<std::uint32_t>(AnyU64());
       return hello;

@@ -71,17 +71,14 @@ TEST(LinkTable, EveryPairComesUpOnceAllAreEnabled) {
   }
 }
 
-// From a node that has seen a later boot of node 1.
-HelloFrame HelloWithLaterBoot(std::uint32_t from, ClusterId id) {
-  const ConnNumber later{Incarnation(1), BootNumber(9), 1};
+// From a node that has seen a later attempt of node 1's boot.
+HelloFrame HelloWithLaterAttempt(std::uint32_t from, ClusterId id) {
+  const ConnNumber later{Incarnation(1), BootNumber(1), 9};
   return {.from = NodeId(from),
           .to = NodeId(1),
           .cluster = kCluster,
-          .protocol = kProtocolWithClusterId,
           .conn = later,
           .seen = later,
-          .conn_after = BootNumber(8),
-          .seen_after = BootNumber(8),
           .cluster_id = id};
 }
 
@@ -90,19 +87,20 @@ TEST(LinkTable, OnlyAMemberWithTheClustersIdShowsThatTheDiskIsOutdated) {
   constexpr ClusterId kOther{7};
   Cluster cluster;
   LinkTable& table = cluster.at(1);
-  table.SetCluster(kClusterVersion4, kOwn);
+  table.SetCluster(kBaseClusterVersion, kOwn);
   cluster.Enable(1);
-  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterBoot(4, kOther)));
-  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterBoot(4, ClusterId())));
-  EXPECT_TRUE(table.AdmitsGuest(HelloWithLaterBoot(4, kOwn)));
+  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterAttempt(4, kOther)));
+  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterAttempt(4, ClusterId())));
+  EXPECT_TRUE(table.AdmitsGuest(HelloWithLaterAttempt(4, kOwn)));
   LinkOutputs out;
   table.AddGuest(cluster.now, NodeId(4), out);
-  for (const HelloFrame& hello : {HelloWithLaterBoot(2, kOther), HelloWithLaterBoot(2, ClusterId()),
-                                  HelloWithLaterBoot(4, kOwn)}) {
+  for (const HelloFrame& hello :
+       {HelloWithLaterAttempt(2, kOther), HelloWithLaterAttempt(2, ClusterId()),
+        HelloWithLaterAttempt(4, kOwn)}) {
     table.OnFrame(cluster.now, hello, out);
     EXPECT_FALSE(table.is_disk_outdated());
   }
-  table.OnFrame(cluster.now, HelloWithLaterBoot(2, kOwn), out);
+  table.OnFrame(cluster.now, HelloWithLaterAttempt(2, kOwn), out);
   EXPECT_TRUE(table.is_disk_outdated());
 }
 
@@ -111,31 +109,42 @@ TEST(LinkTable, WithoutAnIdTheDiskIsOutdatedOnlyIfNoMajorityAcceptsIt) {
   LinkTable& table = cluster.at(1);
   cluster.Enable(1);
   LinkOutputs out;
-  table.OnFrame(cluster.now, HelloWithLaterBoot(2, ClusterId(7)), out);
+  table.OnFrame(cluster.now, HelloWithLaterAttempt(2, ClusterId(7)), out);
   EXPECT_FALSE(table.is_disk_outdated());
-  table.OnFrame(cluster.now, HelloWithLaterBoot(3, ClusterId(7)), out);
+  table.OnFrame(cluster.now, HelloWithLaterAttempt(3, ClusterId(7)), out);
   EXPECT_TRUE(table.is_disk_outdated());
 }
 
-// Release 0.2.0 rejects a hello with a protocol above 3.
-TEST(LinkTable, HellosNameProtocol4FromClusterVersion4) {
+TEST(LinkTable, HellosNameTheProtocolOfTheClusterVersion) {
   Cluster cluster;
   LinkTable& table = cluster.at(1);
   LinkOutputs out;
   table.RemovePeer(cluster.now, NodeId(3), out);
-  table.SetCluster(kClusterVersion3, ClusterId());
-  EXPECT_EQ(table.link(NodeId(2))->Hello().protocol, 2u);
-  table.SetCluster(kClusterVersion4, ClusterId());
+  EXPECT_EQ(table.link(NodeId(2))->Hello().protocol, 7U);
+  table.SetCluster(kClusterVersion8, ClusterId());
   cluster.Enable(1);
   cluster.Enable(2);
   EXPECT_TRUE(cluster.at(2).link(NodeId(1))->up());
-  for (const std::uint32_t peer : {2u, 3u, 4u}) {
+  for (const std::uint32_t peer : {2U, 3U, 4U}) {
     table.AddPeer(cluster.now, NodeId(peer), out);
-    EXPECT_EQ(table.link(NodeId(peer))->Hello().protocol, 4u) << peer;
+    EXPECT_EQ(table.link(NodeId(peer))->Hello().protocol, 8U) << peer;
   }
-  // Release 0.3.0 rejects one above 4.
-  table.SetCluster(kClusterVersion5, ClusterId());
-  EXPECT_EQ(table.link(NodeId(2))->Hello().protocol, 5u);
+}
+
+// A node of release 0.6.0 adopts the protocol of the answer.
+TEST(LinkTable, AHelloOfAnOldProtocolIsRefusedButAnswered) {
+  for (std::uint32_t protocol = 2; protocol < kProtocolVersion; ++protocol) {
+    Cluster cluster;
+    cluster.Enable(1);
+    HelloFrame hello = cluster.at(2).link(NodeId(1))->Hello();
+    hello.protocol = protocol;
+    LinkOutputs out;
+    cluster.at(1).OnFrame(cluster.now + Seconds(1), hello, out);
+    const LinkOutputs expected = {FrameRejected{NodeId(2), RejectReason::kOtherProtocol},
+                                  SayHello{cluster.at(1).link(NodeId(2))->Hello()}};
+    EXPECT_EQ(out, expected);
+    EXPECT_FALSE(cluster.at(1).link(NodeId(2))->peer_conn().has_value());
+  }
 }
 
 TEST(LinkTable, TimerIsTheEarliestOfItsLinks) {

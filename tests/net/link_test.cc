@@ -156,12 +156,12 @@ TEST(Link, AskingPeerIsAnsweredWhileUpWithoutANewSession) {
   EXPECT_EQ(side.link.session(), LinkSession(1));
 }
 
-TEST(Link, BatchOfTheAgreedPairBringsUp) {
+TEST(Link, BatchOfTheAgreedPairDoesNotBringUp) {
   Side side = Side::Enabled();
   side.Frame(HelloFromB(HelloKind::kAsk, Conn(3, 1), std::nullopt));
   side.Take();
   side.Frame(BatchFromB(Conn(3, 1), Conn(5, 1)));  // B's answer was lost or comes later
-  EXPECT_EQ(side.Take(), (Lines{"up 1 boot 3", "received 1 in 1"}));
+  EXPECT_EQ(side.Take(), Lines{"rejected other-session"});
 }
 
 TEST(Link, BatchIsTakenOnlyIfBothAttemptsAreTheCurrentOnes) {

@@ -20,10 +20,9 @@ Watermark At(std::uint64_t boot, std::uint64_t writes) {
 
 class OldDiskLink : public ::testing::Test {
  protected:
-  static LinkTable Boot(NodeId self, std::uint64_t boot, const LinkOptions& options,
-                        ClusterVersion version = kClusterVersion7) {
+  static LinkTable Boot(NodeId self, std::uint64_t boot, const LinkOptions& options) {
     LinkTable table({99, self, Incarnation(1)}, BootNumber(boot), options);
-    table.SetCluster(version, ClusterId(5));
+    table.SetCluster(kBaseClusterVersion, ClusterId(5));
     LinkOutputs out;
     table.AddPeer(kStart, self == kNode ? kPeer : kNode, out);
     table.Enable(kStart, out);
@@ -227,22 +226,14 @@ TEST_F(OldDiskLink, OnlyANewMemberLearnsTheCountOfRestores) {
 
 TEST_F(OldDiskLink, AWaitingNewMemberAcceptsARestoredNodeOnceThatIsRecovering) {
   const Lives met = peer_.TakeLives(kStart).value();
-  peer_ = Boot(kPeer, 2, {.met = met}, kClusterVersion1);
-  peer_.SetCluster(kClusterVersion1, ClusterId());
+  peer_ = Boot(kPeer, 2, {.met = met});
+  peer_.SetCluster(kBaseClusterVersion, ClusterId());
   BootNode(30, {At(10, 50)});
   EXPECT_FALSE(IsUp());
   node_.SetDisk(PersistSeq(2), true);
   Meet();
   EXPECT_TRUE(IsUp());
   EXPECT_FALSE(node_.is_disk_outdated());
-}
-
-TEST_F(OldDiskLink, BelowVersion7AnEarlierBootStillStopsTheNode) {
-  peer_ = Boot(kPeer, 2, {.met = peer_.TakeLives(kStart).value()}, kClusterVersion6);
-  node_ = Boot(kNode, 30, {.last_boot = BootNumber(10)}, kClusterVersion6);
-  LinkOutputs out;
-  node_.OnFrame(kStart, peer_.link(kNode)->Hello(), out);
-  EXPECT_TRUE(node_.is_disk_outdated());
 }
 
 }  // namespace

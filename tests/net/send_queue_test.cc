@@ -25,7 +25,7 @@ PeerMessage Beat() { return {kEveryGroup, Heartbeat{}}; }
 std::vector<PeerMessage> Drain(SendQueue& queue, std::vector<PeerMessage> split = {}) {
   std::vector<PeerMessage> sent;
   while (!queue.empty()) {
-    const SendQueue::Piece piece = queue.Pop(true);
+    const SendQueue::Piece piece = queue.Pop();
     EXPECT_LE(piece.bytes, kLimits.piece_bytes);
     if (piece.count > 1 && piece.index == 0) split = piece.messages;
     if (piece.index + 1 < piece.count) continue;
@@ -38,7 +38,7 @@ std::vector<PeerMessage> Drain(SendQueue& queue, std::vector<PeerMessage> split 
 TEST(SendQueue, HeartbeatsAndOtherGroupsOvertakeALargeMessage) {
   SendQueue queue(kLimits);
   queue.Push(kSession, {AppendOf(1, 9000), AppendOf(1, 10)});
-  const SendQueue::Piece first = queue.Pop(true);
+  const SendQueue::Piece first = queue.Pop();
   ASSERT_EQ(first.count, 10u);
   queue.Push(kSession, {AppendOf(2, 20), Beat()});
   EXPECT_EQ(Drain(queue, first.messages),
@@ -51,13 +51,6 @@ TEST(SendQueue, GroupsWithLargeMessagesTakeTurns) {
              {AppendOf(1, 3000), AppendOf(1, 3001), AppendOf(2, 3000), AppendOf(2, 3001)});
   EXPECT_EQ(Drain(queue), (std::vector{AppendOf(1, 3000), AppendOf(2, 3000), AppendOf(1, 3001),
                                        AppendOf(2, 3001)}));
-}
-
-TEST(SendQueue, SendsWholeMessagesToAnOlderRelease) {
-  SendQueue queue(kLimits);
-  queue.Push(kSession, {AppendOf(1, 9000)});
-  EXPECT_EQ(queue.Pop(false).count, 1u);
-  EXPECT_TRUE(queue.empty());
 }
 
 TEST(SendQueue, AFullQueueDropsDataButTakesHeartbeats) {
