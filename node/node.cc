@@ -98,7 +98,7 @@ std::optional<ProcessFacts::StateDisk> StateDiskOf(const Settings& settings, con
 absl::Status PinLimits(const Settings& settings, Damage damage, Journal& journal, Stores& stores) {
   absl::StatusOr<SizeLimits> pinned = PinVersion1Limits(settings.data, settings.engine.kv.sizes());
   if (absl::IsDataLoss(pinned.status()) && damage == Damage::kProven &&
-      IsPastVersion1(*stores.log_kv)) {
+      !NeedsVersion1Limits(*stores.node)) {
     journal.Say("limits.replaced", {{"file", settings.data + "/limits"}});
     pinned = ReplaceVersion1Limits(settings.data, settings.engine.kv.sizes());
   }
@@ -620,7 +620,6 @@ void Node::OnFrame(FrameReceived frame) {
 }
 
 std::size_t Node::SendNotice(NodeId to, std::string bytes) {
-  if (host_.replica().cluster_version() < kClusterVersion3) return 0;
   const PeerMessage notice{kEveryGroup, AdapterNotice{Payload(std::move(bytes))}};
   std::size_t sent = 0;
   for (const auto& [peer, link] : peers_.links().links()) {

@@ -1,11 +1,10 @@
 #include "node/version1_limits.h"
 
+#include <algorithm>
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
 #include "node/files.h"
-#include "storage/keys.h"
-#include "storage/log/log_image.h"
 #include "storage/system_error.h"
 
 namespace quorate {
@@ -33,9 +32,18 @@ absl::StatusOr<SizeLimits> PinVersion1Limits(const std::string& data, const Size
   return pinned;
 }
 
-bool IsPastVersion1(Kv& log) {
-  const absl::StatusOr<LogImage> image = ReadLogImage(log);
-  return image.ok() && image->format >= kVersion2LogFormat;
+bool NeedsVersion1Limits(const RecoveredNode& node) {
+  constexpr std::size_t kBytesPerRead = std::size_t{1} << 20;
+  for (const RecoveredGroup& group : node.recovered.groups) {
+    Index at = Next(std::max(group.applied.index, group.start.entry.index));
+    while (group.group != kSystemGroup && at <= group.last) {
+      const EntryList entries =
+          node.log.ReadEntries(group.group, at, group.last, kBytesPerRead).value_or(EntryList());
+      if (std::ranges::contains(entries, EntryKind::kCommand, &Entry::kind)) return true;
+      at = at + Count(std::max<std::size_t>(entries.size(), 1));
+    }
+  }
+  return false;
 }
 
 absl::StatusOr<SizeLimits> ReplaceVersion1Limits(const std::string& data,

@@ -32,16 +32,8 @@
 namespace quorate {
 
 inline constexpr std::uint8_t kStoreFormat = 2;
-// A log store takes this format with the first thing written to it that needs cluster version 2. Release 0.1.0 refuses it.
-inline constexpr std::uint8_t kVersion2LogFormat = 3;
-// And this one when it records cluster version 4. Release 0.2.0 refuses it; it would skip the entries that it cannot decode.
-inline constexpr std::uint8_t kVersion4LogFormat = 4;
-// The same layout, from cluster version 5. Release 0.3.0 refuses it, instead of taking that version's entry for damage.
-inline constexpr std::uint8_t kVersion5LogFormat = 5;
-// Likewise from cluster version 6, for release 0.4.0.
-inline constexpr std::uint8_t kVersion6LogFormat = 6;
-// From cluster version 7: counts of writes, the recovery flag of the hard state, and a log for each boot.
-inline constexpr std::uint8_t kVersion7LogFormat = 7;
+// Formats of a log store. It reads all from kStoreFormat on, and its first write raises it to this one.
+inline constexpr std::uint8_t kBaseLogFormat = 7;
 // The same layout, from cluster version 8. Release 0.6.0 refuses it.
 inline constexpr std::uint8_t kVersion8LogFormat = 8;
 
@@ -63,8 +55,7 @@ enum class LogTag : std::uint8_t {  // stored: do not renumber
 enum class MapTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,
   kRow = 0x10,
-  kChange =
-      0x11,  // from cluster version 5; after all other rows, so that its files overlap none of theirs
+  kChange = 0x11,  // after all other rows, so that its files overlap none of theirs
 };
 
 std::string StoreKey(LogTag tag);  // kIdentity, kBoot, kGroups

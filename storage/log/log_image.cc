@@ -171,7 +171,7 @@ absl::Status ImageReader::OnIdentity(std::string_view content) {
 absl::Status ImageReader::OnBoot(std::string_view content) {
   Decoder in(content);
   image_.recovered.last_boot = BootNumber(in.Varint());
-  if (image_.format >= kVersion7LogFormat && in.left() > 0)
+  if (image_.format >= kBaseLogFormat && in.left() > 0)
     writes_of_last_boot_ = PersistSeq(in.Varint());
   has_boot_ = true;
   return in.done() ? absl::OkStatus() : Loss("boot number", "malformed");

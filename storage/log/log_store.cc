@@ -61,7 +61,8 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
   LogStore store(kv, SeedOf(expected));
   store.last_boot_ = found.last_boot;
   if (!found.past_boots.empty()) store.counted_seq_ = PersistSeq();
-  store.format_ = store.stored_format_ = image->format;
+  store.stored_format_ = image->format;
+  store.format_ = std::max(image->format, kBaseLogFormat);
   for (std::size_t i = 0; i < found.groups.size(); ++i) {
     const RecoveredGroup& group = found.groups[i];
     const GroupChain& chain = image->chains[i];
@@ -107,9 +108,7 @@ absl::Status LogStore::Stage(PersistSeq seq, std::span<const LogRecord> records)
   if (!failed_.ok()) return failed_;
   REQUIRE(seq == Next(last_seq_));
   last_seq_ = seq;
-  for (const LogRecord& record : records) {
-    if (absl::Status status = StageRecord(record); !status.ok()) return Fail(std::move(status));
-  }
+  for (const LogRecord& record : records) StageRecord(record);
   if (format_ != stored_format_) StageIdentity(recovered_.identity);
   return absl::OkStatus();
 }
@@ -135,27 +134,25 @@ absl::Status LogStore::Fail(absl::Status status) {
   return failed_;
 }
 
-absl::Status LogStore::StageRecord(const LogRecord& record) {
-  return std::visit(
-      Match{
-          [this](const BootRecord& r) { return StageBoot(r), absl::OkStatus(); },
-          [this](const SetPastBoots& r) { return StagePastBoots(r), absl::OkStatus(); },
-          [this](const SetTimeFloor& r) { return StageTimeFloor(r), absl::OkStatus(); },
-          [this](const MarkRemoved&) { return StageRemoved(), absl::OkStatus(); },
-          [this](const SetHardState& r) { return StageHardState(r), absl::OkStatus(); },
-          [this](const TruncateSuffix& r) { return StageTruncate(r); },
-          [this](const AppendEntries& r) { return StageAppend(r), absl::OkStatus(); },
-          [this](const RepairEntries& r) { return StageRepair(r), absl::OkStatus(); },
-          [this](const RepairOrigin& r) { return StageRepair(r), absl::OkStatus(); },
-          [this](const DropPrefix& r) { return StageDropPrefix(r); },
-          [this](const ResetLog& r) { return ResetLogTo(r), absl::OkStatus(); },
-          [this](const AppendOrigin& r) { return StageAppendOrigin(r), absl::OkStatus(); },
-          [this](const DeleteOrigin& r) { return StageDeleteOrigin(r), absl::OkStatus(); },
-          [this](const DropOriginPrefix& r) { return StageDropOriginPrefix(r), absl::OkStatus(); },
-          [this](const DropGroup& r) { return StageDropGroup(r), absl::OkStatus(); },
-          [this](const ActInMode& r) { return StageActInMode(r), absl::OkStatus(); },
-          [this](const DropEra& r) { return StageDropEra(r), absl::OkStatus(); }},
-      record);
+void LogStore::StageRecord(const LogRecord& record) {
+  std::visit(Match{[this](const BootRecord& r) { StageBoot(r); },
+                   [this](const SetPastBoots& r) { StagePastBoots(r); },
+                   [this](const SetTimeFloor& r) { StageTimeFloor(r); },
+                   [this](const MarkRemoved&) { StageRemoved(); },
+                   [this](const SetHardState& r) { StageHardState(r); },
+                   [this](const TruncateSuffix& r) { StageTruncate(r); },
+                   [this](const AppendEntries& r) { StageAppend(r); },
+                   [this](const RepairEntries& r) { StageRepair(r); },
+                   [this](const RepairOrigin& r) { StageRepair(r); },
+                   [this](const DropPrefix& r) { StageDropPrefix(r); },
+                   [this](const ResetLog& r) { ResetLogTo(r); },
+                   [this](const AppendOrigin& r) { StageAppendOrigin(r); },
+                   [this](const DeleteOrigin& r) { StageDeleteOrigin(r); },
+                   [this](const DropOriginPrefix& r) { StageDropOriginPrefix(r); },
+                   [this](const DropGroup& r) { StageDropGroup(r); },
+                   [this](const ActInMode& r) { StageActInMode(r); },
+                   [this](const DropEra& r) { StageDropEra(r); }},
+             record);
 }
 
 void LogStore::StageBoot(const BootRecord& record) {
@@ -165,7 +162,6 @@ void LogStore::StageBoot(const BootRecord& record) {
 }
 
 void LogStore::StagePastBoots(const SetPastBoots& record) {
-  RaiseFormat(kClusterVersion7);
   std::string content;
   Encoder out(content);
   for (const Watermark& boot : record.boots) {
@@ -191,54 +187,41 @@ void LogStore::StageIdentity(const Identity& identity) {
 }
 
 void LogStore::RaiseFormat(ClusterVersion version) {
-  if (version >= kClusterVersion2) format_ = std::max(format_, kVersion2LogFormat);
-  if (version >= kClusterVersion4) format_ = std::max(format_, kVersion4LogFormat);
-  if (version >= kClusterVersion5) format_ = std::max(format_, kVersion5LogFormat);
-  if (version >= kClusterVersion6) format_ = std::max(format_, kVersion6LogFormat);
-  if (version >= kClusterVersion7) format_ = std::max(format_, kVersion7LogFormat);
   if (version >= kClusterVersion8) format_ = kVersion8LogFormat;
 }
 
 void LogStore::StageTimeFloor(const SetTimeFloor& record) {
-  RaiseFormat(kClusterVersion2);
   std::string content;
   Encoder(content).Varint(record.time_ms);
   PutSealed(StoreKey(LogTag::kTimeFloor), std::move(content));
 }
 
-void LogStore::StageRemoved() {
-  RaiseFormat(kClusterVersion4);
-  PutSealed(StoreKey(LogTag::kRemoved), {});
-}
+void LogStore::StageRemoved() { PutSealed(StoreKey(LogTag::kRemoved), {}); }
 
 void LogStore::StageHardState(const SetHardState& record) {
   StateOf(record.group);
   PutSealed(GroupKey(LogTag::kHardState, record.group), EncodeHard(record.state));
 }
 
-absl::Status LogStore::StageTruncate(const TruncateSuffix& record) {
+void LogStore::StageTruncate(const TruncateSuffix& record) {
   GroupState& state = StateOf(record.group);
   REQUIRE(record.from > state.start && record.from <= state.last);
   const Index last = Before(record.from);
-  const absl::StatusOr<std::uint32_t> chain = ChainAt(record.group, state, last);
-  if (!chain.ok()) return chain.status();
+  state.chain = ChainAt(state, last);
   staged_.push_back(KvDeleteRange{EntryKey(record.group, state.generation, record.from),
                                   EntryKey(record.group, state.generation, Next(state.last))});
   state.last = last;
-  state.chain = *chain;
   state.outline.Keep(state.start, last);
   changed_outlines_.insert(record.group);
   MarkMoved(record.group);
-  return absl::OkStatus();
 }
 
 void LogStore::StageAppend(const AppendEntries& record) {
   GroupState& state = StateOf(record.group);
   REQUIRE(record.first == Next(state.last));
   for (const Entry& entry : record.entries) {
-    RaiseFormat(VersionOf(entry.kind));
     if (entry.kind == EntryKind::kClusterVersion)
-      RaiseFormat(DecodeClusterVersion(entry.payload.bytes()).value_or(kClusterVersion2));
+      RaiseFormat(DecodeClusterVersion(entry.payload.bytes()).value_or(kBaseClusterVersion));
     state.last = Next(state.last);
     state.chain = PutSealed(EntryKey(record.group, state.generation, state.last),
                             EncodeEntryRow(state.chain, entry));
@@ -249,7 +232,7 @@ void LogStore::StageAppend(const AppendEntries& record) {
 
 void LogStore::StageRepair(const RepairEntries& record) {
   const GroupState& state = StateOf(record.group);
-  REQUIRE(has_outlines() && record.first > state.start);
+  REQUIRE(record.first > state.start);
   Index at = record.first;
   for (const Entry& entry : record.entries) {
     REQUIRE(at <= state.last && entry.term == state.outline.TermAt(at));
@@ -261,7 +244,7 @@ void LogStore::StageRepair(const RepairEntries& record) {
 void LogStore::StageRepair(const RepairOrigin& record) {
   const OriginRow& row = OriginOf(record.group, record.era, record.origin);
   OriginPlace at = record.before;
-  REQUIRE(has_outlines() && at.seq >= row.dropped.seq);
+  REQUIRE(at.seq >= row.dropped.seq);
   for (const OriginEntry& entry : record.entries) {
     at.seq = Next(at.seq);
     at.chain = ChainOf(at.chain, at.seq, entry);
@@ -271,30 +254,26 @@ void LogStore::StageRepair(const RepairOrigin& record) {
   }
 }
 
-absl::Status LogStore::StageDropPrefix(const DropPrefix& record) {
+void LogStore::StageDropPrefix(const DropPrefix& record) {
   GroupState& state = StateOf(record.group);
   const Index start = record.start.entry.index;
   REQUIRE(start >= state.start && start <= state.last);
   if (record.start.generation != state.generation) return StageOtherGeneration(record);
-  const absl::StatusOr<std::uint32_t> anchor = ChainAt(record.group, state, start);
-  if (!anchor.ok()) return anchor.status();
+  state.anchor = ChainAt(state, start);
   staged_.push_back(KvDeleteRange{EntryKey(record.group, state.generation, Next(state.start)),
                                   EntryKey(record.group, state.generation, Next(start))});
   state.start = start;
-  state.anchor = *anchor;
   state.outline.Keep(start, state.last);
   changed_outlines_.insert(record.group);
   StageStart(record.group, record.start, state.anchor);
-  return absl::OkStatus();
 }
 
 // Keys of entries include the generation, so the kept entries are rewritten. An unreadable entry stays unreadable.
-absl::Status LogStore::StageOtherGeneration(const DropPrefix& record) {
+void LogStore::StageOtherGeneration(const DropPrefix& record) {
   const GroupState before = StateOf(record.group);
   std::vector<std::optional<Entry>> kept;
   for (Index at = Next(record.start.entry.index); at <= before.last; at = Next(at)) {
     absl::StatusOr<EntryRow> row = EntryAt(record.group, before, at);
-    if (!row.ok() && !has_outlines()) return row.status();
     kept.push_back(row.ok() ? std::optional(std::move(row->entry)) : std::nullopt);
   }
   StageReset({record.group, record.start});
@@ -307,7 +286,6 @@ absl::Status LogStore::StageOtherGeneration(const DropPrefix& record) {
   }
   state.outline = before.outline;
   state.outline.Keep(state.start, state.last);
-  return absl::OkStatus();
 }
 
 void LogStore::ResetLogTo(const ResetLog& record) {
@@ -346,7 +324,6 @@ void LogStore::StageReset(const ResetLog& record) {
 OriginRow& LogStore::OriginOf(GroupId group, std::uint32_t era, WriterId origin) {
   std::vector<OriginRow>& origins = StateOf(group).origins.origins;
   const std::pair place{era, origin};
-  if (origin.boot != BootId()) RaiseFormat(kClusterVersion7);
   auto at = std::lower_bound(
       origins.begin(), origins.end(), place,
       [](const OriginRow& row, const auto& to) { return std::pair(row.era, row.origin) < to; });
@@ -421,7 +398,7 @@ void LogStore::StageDropGroup(const DropGroup& record) {
   std::erase(moved_, record.group);
   std::erase(moved_origins_, record.group);
   changed_outlines_.erase(record.group);
-  if (has_outlines()) staged_.push_back(KvDelete{GroupKey(LogTag::kOutline, record.group)});
+  staged_.push_back(KvDelete{GroupKey(LogTag::kOutline, record.group)});
   StageGroups();
   for (const LogTag tag : {LogTag::kHardState, LogTag::kStart, LogTag::kTail, LogTag::kOrigins}) {
     staged_.push_back(KvDelete{GroupKey(tag, record.group)});
@@ -433,9 +410,9 @@ void LogStore::StageDropGroup(const DropGroup& record) {
 }
 
 void LogStore::StageStart(GroupId group, const LogStart& start, std::uint32_t anchor) {
-  if (Catalogue::NeedsVersion2(start.catalogue.bytes())) {
+  if (group == kSystemGroup) {
     const absl::StatusOr<Catalogue> catalogue = Catalogue::Decode(start.catalogue.bytes());
-    RaiseFormat(catalogue.ok() ? catalogue->version() : kClusterVersion2);
+    if (catalogue.ok()) RaiseFormat(catalogue->version());
   }
   PutSealed(GroupKey(LogTag::kStart, group), EncodeStartRow(StartRow{start, anchor}));
 }
@@ -457,7 +434,6 @@ void LogStore::StageTails() {
   for (const GroupId group : moved_origins_)
     PutSealed(GroupKey(LogTag::kOrigins, group), EncodeOrigins(StateOf(group).origins));
   moved_origins_.clear();
-  if (!has_outlines()) return;  // the write that raises the format stores them all
   for (const GroupId group : changed_outlines_)
     PutSealed(GroupKey(LogTag::kOutline, group), StateOf(group).outline.Encode());
   changed_outlines_.clear();
@@ -480,14 +456,10 @@ void LogStore::MarkMoved(GroupId group) {
   if (std::find(moved_.begin(), moved_.end(), group) == moved_.end()) moved_.push_back(group);
 }
 
-absl::StatusOr<std::uint32_t> LogStore::ChainAt(GroupId group, const GroupState& state,
-                                                Index index) const {
+// Logs with outlines do not verify the chain, and an entry may be unreadable, so it is known only at the ends.
+std::uint32_t LogStore::ChainAt(const GroupState& state, Index index) {
   if (index == state.last) return state.chain;
-  if (index == state.start) return state.anchor;
-  if (has_outlines()) return 0;  // the chain is not verified, and the entry may be unreadable
-  const absl::StatusOr<std::string> row = SealedAt(group, state, index);
-  if (!row.ok()) return row.status();
-  return SealOf(*row);
+  return index == state.start ? state.anchor : 0;
 }
 
 // The row of an entry as it is written, staged or stored.
@@ -623,9 +595,7 @@ absl::Status LogStore::CopyTo(Kv& kv, const Identity& identity,
     if (absl::Status copied = CopyEntries(group, copy); !copied.ok()) return copied;
     if (absl::Status copied = CopyOrigins(group.group, copy); !copied.ok()) return copied;
   }
-  for (const LogRecord& record : more) {
-    if (absl::Status staged = copy.StageRecord(record); !staged.ok()) return staged;
-  }
+  for (const LogRecord& record : more) copy.StageRecord(record);
   if (absl::Status written = copy.Commit(); !written.ok()) return written;
   copy.StageIdentity(identity);
   if (absl::Status written = copy.Commit(); !written.ok()) return written;

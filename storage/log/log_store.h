@@ -93,7 +93,7 @@ class LogStore {
 
   LogStore(Kv& kv, std::uint32_t seed) : kv_(&kv), seed_(seed) {}
 
-  absl::Status StageRecord(const LogRecord& record);
+  void StageRecord(const LogRecord& record);
   void StageBoot(const BootRecord& record);
   void StagePastBoots(const SetPastBoots& record);
   void StageWriteCount();
@@ -103,12 +103,12 @@ class LogStore {
   void StageRemoved();
   void StageIdentity(const Identity& identity);
   void StageHardState(const SetHardState& record);
-  absl::Status StageTruncate(const TruncateSuffix& record);
+  void StageTruncate(const TruncateSuffix& record);
   void StageAppend(const AppendEntries& record);
   void StageRepair(const RepairEntries& record);
   void StageRepair(const RepairOrigin& record);
-  absl::Status StageDropPrefix(const DropPrefix& record);
-  absl::Status StageOtherGeneration(const DropPrefix& record);
+  void StageDropPrefix(const DropPrefix& record);
+  void StageOtherGeneration(const DropPrefix& record);
   void ResetLogTo(const ResetLog& record);
   void StageReset(const ResetLog& record);
   OriginRow& OriginOf(GroupId group, std::uint32_t era, WriterId origin);
@@ -125,11 +125,10 @@ class LogStore {
   std::uint32_t PutSealed(std::string key, std::string content);
   GroupState& StateOf(GroupId group);
   void MarkMoved(GroupId group);
-  bool has_outlines() const { return format_ >= kVersion4LogFormat; }
   absl::StatusOr<std::string> SealedAt(GroupId group, const GroupState& state, Index index) const;
   absl::StatusOr<EntryRow> EntryAt(GroupId group, const GroupState& state, Index index) const;
   absl::StatusOr<OriginEntryRow> OriginEntryAt(const ReadOrigin& log, OriginSeq seq) const;
-  absl::StatusOr<std::uint32_t> ChainAt(GroupId group, const GroupState& state, Index index) const;
+  static std::uint32_t ChainAt(const GroupState& state, Index index);
   absl::Status Fail(absl::Status status);
 
   Kv* kv_;
@@ -137,7 +136,7 @@ class LogStore {
   Recovered recovered_;
   std::vector<RecoveredSizes> sizes_;
   BootNumber last_boot_;
-  std::uint8_t format_ = kStoreFormat;         // that the content needs
+  std::uint8_t format_ = kBaseLogFormat;       // that the content needs
   std::uint8_t stored_format_ = kStoreFormat;  // that the identity row names
   PersistSeq last_seq_;
   std::optional<PersistSeq> counted_seq_;  // that the boot row has; nullopt: it has no count

@@ -1,9 +1,11 @@
-// A store that is not exactly what was written is DATA_LOSS, and never other data.
+// A store that is not exactly what was written is DATA_LOSS, and never other data. The logs here have the format of release
+// 0.1.0, whose entries form a chain; outline_test.cc damages those of today.
 #include <gtest/gtest.h>
 
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
 #include "storage/recovery/recovery.h"
+#include "storage/rows.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::damage_test {
@@ -15,17 +17,38 @@ Entry Command(std::uint64_t term, std::string bytes) {
   return Entry{Term(term), EntryKind::kCommand, Payload(std::move(bytes))};
 }
 
+KvImage InFormat2(KvImage image) {
+  const std::uint32_t seed = SeedOf(TestIdentity());
+  const auto content = [&](const std::string& key) { return *Unseal(key, image.at(key), seed); };
+  const std::string identity = StoreKey(LogTag::kIdentity);
+  image[identity] = Seal(identity, EncodeIdentity(TestIdentity()), kIdentitySeed);
+  for (const GroupId group : DecodeGroupList(content(StoreKey(LogTag::kGroups))).value()) {
+    image.erase(GroupKey(LogTag::kOutline, group));
+    const StartRow start = DecodeStartRow(content(GroupKey(LogTag::kStart, group))).value();
+    const std::string tail_key = GroupKey(LogTag::kTail, group);
+    TailRow tail = DecodeTailRow(content(tail_key)).value();
+    tail.chain = start.anchor;
+    for (Index at = Next(start.start.entry.index); at <= tail.last; at = Next(at)) {
+      const std::string key = EntryKey(group, tail.generation, at);
+      image[key] = Seal(key, EncodeEntryRow(tail.chain, DecodeEntryRow(content(key))->entry), seed);
+      tail.chain = SealOf(image[key]);
+    }
+    image[tail_key] = Seal(tail_key, EncodeTailRow(tail), seed);
+  }
+  return image;
+}
+
 KvImage Written(const KvImage& before, std::vector<LogRecord> records) {
   MemKv kv(before);
   LogStore store = LogStore::Open(kv, TestIdentity()).value();
   EXPECT_TRUE(store.Append(PersistSeq{1}, records).ok());
-  return kv.rows();
+  return InFormat2(kv.rows());
 }
 
 KvImage Bootstrapped() {
   MemKv kv;
   EXPECT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
-  return kv.rows();
+  return InFormat2(kv.rows());
 }
 
 // Two groups with entries, one with a dropped prefix.
@@ -73,6 +96,19 @@ void ExpectSays(const KvImage& image, const std::string& words) {
 
 TEST(LogDamage, ASoundImageOpens) {
   EXPECT_TRUE(Opened(SmallImage()).ok()) << Opened(SmallImage());
+}
+
+TEST(LogDamage, TheFirstWriteRaisesTheFormatAndStoresTheOutlinesInOneBatch) {
+  MemKv kv(SmallImage());
+  LogStore store = LogStore::Open(kv, TestIdentity()).value();
+  const Recovered before = store.recovered();
+  EXPECT_EQ(kv.rows(), SmallImage());
+  const LogRecord record = SetTimeFloor{77};
+  ASSERT_TRUE(store.Append(PersistSeq{1}, {&record, 1}).ok());
+  EXPECT_EQ(kv.unsynced(), 1U);
+  EXPECT_EQ(kv.rows().at(StoreKey(LogTag::kIdentity)).front(), 7);
+  ASSERT_TRUE(kv.CorruptRow(EntryKey(kG, Generation{1}, Index{3}), 5));
+  EXPECT_EQ(LogStore::Open(kv, TestIdentity()).value().recovered().groups, before.groups);
 }
 
 TEST(LogDamage, EveryFlippedBitOfAValueIsFound) {

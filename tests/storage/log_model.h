@@ -44,10 +44,10 @@ class LogModel {
 
   void Carry(const LogRecord& record) {
     std::visit(Match{[this](const BootRecord& r) { boot_ = r.boot; },
-                     [](const SetTimeFloor&) { UNREACHABLE("the model writes format 2 only"); },
-                     [](const MarkRemoved&) { UNREACHABLE("the model writes format 2 only"); },
-                     [](const SetPastBoots&) { UNREACHABLE("the model writes format 2 only"); },
-                     [](const DeleteOrigin&) { UNREACHABLE("the model writes format 2 only"); },
+                     [](const SetTimeFloor&) { UNREACHABLE("the model does not write it"); },
+                     [](const MarkRemoved&) { UNREACHABLE("the model does not write it"); },
+                     [](const SetPastBoots&) { UNREACHABLE("the model does not write it"); },
+                     [](const DeleteOrigin&) { UNREACHABLE("the model does not write it"); },
                      [](const RepairEntries&) {}, [](const RepairOrigin&) {},
                      [this](const SetHardState& r) { groups_[r.group].hard = r.state; },
                      [this](const TruncateSuffix& r) {

@@ -1,4 +1,4 @@
-// A log store of format 4 opens with unreadable entries, and knows exactly which they are.
+// A log store opens with unreadable entries, and knows exactly which they are.
 #include <gtest/gtest.h>
 
 #include "storage/keys.h"
@@ -21,8 +21,7 @@ class Outline : public testing::Test {
  protected:
   Outline() {
     EXPECT_TRUE(Bootstrap(kv_, TestIdentity(), TestMembers()).ok());
-    Write({MarkRemoved{},  // any record of cluster version 4 raises the format
-           SetHardState{kG, {Term(3), NodeId(1)}}, SetHardState{kSystemGroup, {Term(1), NodeId(1)}},
+    Write({SetHardState{kG, {Term(3), NodeId(1)}}, SetHardState{kSystemGroup, {Term(1), NodeId(1)}},
            AppendEntries{kSystemGroup, Index(1), {Command(1, "s")}},
            AppendEntries{kG, Index(1), {Command(1, "a"), Command(2, "b"), Command(2, "c")}}});
   }

@@ -278,40 +278,14 @@ TEST(BootstrapOf, AStoreIsOneSyncedBatch) {
   EXPECT_EQ(kv.unsynced(), 0u);
 }
 
-// Release 0.1.0 opens format 2 only, so this decides whether a node can go back to it.
-TEST_F(Recovery, TheLogTakesFormat3WithTheFirstThingOfClusterVersion2) {
-  const auto format = [](const Kv& kv) {
+// Release 0.6.0 opens format 7, but not 8.
+TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt) {
+  const auto format_of = [](const Kv& kv) {
     return kv.Get(StoreKey(LogTag::kIdentity)).value()->front();
   };
-  EXPECT_EQ(format(log_), 2);
-  Catalogue raised = Catalogue::Bootstrap(TestMembers());
-  raised.RaiseVersion(EncodeClusterVersion(kClusterVersion2));
-  LogStart snapshot = StartAt(2, 5, 0);
-  snapshot.catalogue = Payload(raised.Encode());
-  const Entry raise{Term(0), EntryKind::kClusterVersion,
-                    Payload(EncodeClusterVersion(kClusterVersion2))};
-  const std::vector<LogRecord> records = {SetTimeFloor{77}, ResetLog{kSystemGroup, snapshot},
-                                          AppendEntries{kSystemGroup, Index(1), {raise}}};
-  for (const LogRecord& record : records) {
-    MemKv kv;
-    ASSERT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
-    LogStore store = LogStore::Open(kv, TestIdentity()).value();
-    ASSERT_TRUE(store.Append(PersistSeq{1}, {&record, 1}).ok());
-    EXPECT_EQ(format(kv), 3);
-    MemKv copy;
-    ASSERT_TRUE(LogStore::Open(kv, TestIdentity()).value().CopyTo(copy, TestIdentity(), {}).ok());
-    EXPECT_EQ(format(copy), 3);
-    EXPECT_EQ(LogStore::Open(copy, TestIdentity()).value().recovered().time_floor_ms,
-              std::holds_alternative<SetTimeFloor>(record) ? 77u : 0u);
-  }
-}
-
-// Release 0.2.0 opens formats 2 and 3 only, and release 0.3.0 also format 4.
-TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt) {
   for (const auto& [version, format] :
-       {std::pair(kClusterVersion3, 3), std::pair(kClusterVersion4, 4),
-        std::pair(kClusterVersion5, 5), std::pair(kClusterVersion6, 6),
-        std::pair(kClusterVersion7, 7)}) {
+       {std::pair(kClusterVersion2, 7), std::pair(kBaseClusterVersion, 7),
+        std::pair(kClusterVersion8, 8)}) {
     Catalogue raised = Catalogue::Bootstrap(TestMembers());
     raised.RaiseVersion(EncodeClusterVersion(version));
     LogStart snapshot = StartAt(2, 5, 0);
@@ -324,8 +298,12 @@ TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt)
       for (const LogRecord& next : {record, LogRecord(SetTimeFloor{77})}) {
         LogStore store = LogStore::Open(kv, TestIdentity()).value();
         ASSERT_TRUE(store.Append(PersistSeq{1}, {&next, 1}).ok());
-        EXPECT_EQ(kv.Get(StoreKey(LogTag::kIdentity)).value()->front(), format);
+        EXPECT_EQ(format_of(kv), format);
       }
+      MemKv copy;
+      ASSERT_TRUE(LogStore::Open(kv, TestIdentity()).value().CopyTo(copy, TestIdentity(), {}).ok());
+      EXPECT_EQ(format_of(copy), format);
+      EXPECT_EQ(LogStore::Open(copy, TestIdentity()).value().recovered().time_floor_ms, 77U);
     }
   }
 }
