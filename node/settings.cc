@@ -220,15 +220,11 @@ const Field kFields[] = {
     {"max_requests",
      "maximum number of requests in flight on this node; further requests are rejected with BUSY",
      [](Settings& s) { return Place(&s.engine.max_requests); }},
-    {"max_value_bytes",
-     "largest value that this node accepts in a write; a change takes full effect from cluster "
-     "version 2 on",
+    {"max_value_bytes", "largest value that this node accepts in a write",
      [](Settings& s) { return Place(&s.engine.kv.max_value_bytes); }},
     {"max_cluster_version",
      "highest cluster version that this node agrees to; after every member is upgraded, 7 keeps "
-     "a rollback to release 0.6.0 possible, 6 one to 0.5.0, 5 one to 0.4.0, 4 one to 0.3.0, 3 one "
-     "to 0.2.0, and 1 "
-     "one to 0.1.0",
+     "a rollback to release 0.6.0 possible",
      [](Settings& s) { return Place(&s.max_cluster_version); }},
     {"snapshot_every", "number of new log entries in a namespace after which its log is compacted",
      [](Settings& s) { return Place(&s.engine.snapshot_every); }},
@@ -583,6 +579,19 @@ absl::Status CheckSentinelAddresses(const Settings& settings) {
   return absl::OkStatus();
 }
 
+absl::Status CheckMaxClusterVersion(const Settings& settings) {
+  const std::uint64_t wanted = settings.max_cluster_version;
+  const std::string expected =
+      absl::StrCat("max_cluster_version: expected ", kBaseClusterVersion.value(), " or ",
+                   kLatestClusterVersion.value(), ", not ", wanted);
+  if (wanted > kLatestClusterVersion.value()) return WrongValue(expected);
+  if (wanted >= kBaseClusterVersion.value()) return absl::OkStatus();
+  return WrongValue(absl::StrCat(
+      expected,
+      "; removing the setting ends the rollback to any release before 0.6.0, so copy the data "
+      "directory first"));
+}
+
 absl::Status CheckSentinel(const Settings& settings) {
   if (settings.sentinel_namespaces < 1 || settings.sentinel_namespaces > kMaxSentinelNamespaces)
     return WrongValue(
@@ -633,10 +642,7 @@ absl::Status Check(const Settings& settings) {
     return WrongValue("auth_token_ttl_ms: must be at least 1000");
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
   if (absl::Status sentinel = CheckSentinel(settings); !sentinel.ok()) return sentinel;
-  if (settings.max_cluster_version < 1 ||
-      settings.max_cluster_version > kLatestClusterVersion.value())
-    return WrongValue(absl::StrCat("max_cluster_version: expected a number from 1 to ",
-                                   kLatestClusterVersion.value()));
+  if (absl::Status known = CheckMaxClusterVersion(settings); !known.ok()) return known;
   if (settings.max_clients == 0) return WrongValue("max_clients: must be at least 1");
   if (settings.cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));
