@@ -287,8 +287,6 @@ void Catalogue::RaiseVersion(std::string_view payload) {
   if (cluster_id_ == ClusterId()) cluster_id_ = DecodeClusterId(payload);
 }
 
-bool Catalogue::NeedsVersion2(std::string_view bytes) { return Decoder(bytes).U8() > kFormat; }
-
 bool Catalogue::HasOrigin(NodeId node) const {
   return std::any_of(origins_.begin(), origins_.end(),
                      [node](const auto& one) { return one.second.node == node; });
@@ -346,12 +344,6 @@ bool Catalogue::IsRetired(OriginId origin) const {
   const auto found = origins_.find(origin);
   return found != origins_.end() &&
          OriginOf(found->second.node, found->second.incarnation) != origin;
-}
-
-std::string EncodeRetiredOrigin(OriginId origin) {
-  std::string out;
-  Encoder(out).U32(origin.value());
-  return out;
 }
 
 void Catalogue::RetireOrigin(std::string_view payload) {

@@ -105,8 +105,6 @@ class Catalogue {
 
   std::string Encode() const;
   static absl::StatusOr<Catalogue> Decode(std::string_view bytes);
-  // Whether an encoded catalogue has a format that needs cluster version 2.
-  static bool NeedsVersion2(std::string_view bytes);
   Digest digest() const { return DigestOf(Encode()); }
   friend bool operator==(const Catalogue&, const Catalogue&) = default;
 

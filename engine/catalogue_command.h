@@ -31,7 +31,7 @@ struct ChangeMembers {
   bool lost = false;
   friend bool operator==(const ChangeMembers&, const ChangeMembers&) = default;
 };
-// Cluster time is `offset_ms` ahead of the calendar, and has reached `floor_ms`. Needs cluster version 2.
+// Cluster time is `offset_ms` ahead of the calendar, and has reached `floor_ms`.
 struct SetCalendar {
   std::int64_t offset_ms = 0;  // at most 2^42 either way
   std::uint64_t floor_ms = 0;  // at most 2^42
@@ -40,7 +40,7 @@ struct SetCalendar {
 using RestoreId = Strong<struct RestoreIdTag, std::uint64_t>;  // chosen by the client; not 0
 inline constexpr RestoreId kAbandonedRestore{~std::uint64_t{0}};
 // Reserves the namespace for this restore. One that does not exist is created strong. If another restore had it, that one
-// loses all its namespaces, which stay reserved for kAbandonedRestore. Needs cluster version 4.
+// loses all its namespaces, which stay reserved for kAbandonedRestore.
 struct BeginRestore {
   std::string name;
   RestoreId restore;
@@ -56,9 +56,6 @@ using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMemb
 
 std::string EncodeCatalogueCommand(const CatalogueCommand& command);
 absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
-
-// The payload of an entry of kind kRetireOrigin.
-std::string EncodeRetiredOrigin(OriginId origin);
 
 enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
   kCreated = 1,

@@ -7,14 +7,13 @@
 #include "engine/history/request.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command_view.h"
+#include "engine/kv/v1/command.h"
 #include "engine/late/entry.h"
 
 namespace quorate {
 namespace {
 
-template <class Writes>
-bool HasNoValue(const Writes& writes) {
+bool HasNoValue(const EventualWrites& writes) {
   return std::none_of(writes.begin(), writes.end(),
                       [](const auto& write) { return write.value.has_value(); });
 }
@@ -52,13 +51,10 @@ bool OnlyDeletes(const Txn& txn) {
 }
 
 bool CommandOnlyDeletes(std::string_view command) {
-  CommandView view;
-  if (!DecodeCommandView(command, view)) return false;
-  if (view.tag == CommandTag::kBatch) return !view.writes.empty() && HasNoValue(view.writes);
-  if (view.tag != CommandTag::kTransactions) return view.tag == CommandTag::kDelete;
+  const std::optional<std::string_view> encoded = TxnBatchOf(command);
+  if (!encoded) return v1::OnlyDeletes(command);
   TxnBatch batch;
-  return DecodeTxnBatch(view.value, batch) &&
-         std::all_of(batch.txns.begin(), batch.txns.end(), OnlyDeletes);
+  return DecodeTxnBatch(*encoded, batch) && std::ranges::all_of(batch.txns, OnlyDeletes);
 }
 
 bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {

@@ -97,7 +97,6 @@ EraFigures GetFigures(Decoder& in) {
 }  // namespace
 
 std::optional<SwitchStatus> WhyRefused(const SwitchMode& request, const SwitchOutlook& outlook) {
-  if (request.needs_version6() && outlook.voters.empty()) return SwitchStatus::kOldVersion;
   if (!request.absent.empty()) {
     if (const auto refusal = CheckAbsentees(request.absent, outlook.voters, outlook.learners))
       return refusal;

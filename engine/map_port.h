@@ -22,7 +22,7 @@ enum class Table : std::uint8_t {
   kExpiry = 6,     // where the rows are that will be over one day, by that day
   kLost = 7,       // this node's conflict records (kv/conflict_log.h): no part of the state
   // These three hold a history (history/table.h).
-  kHistory = 8,       // leases, spans, and the changes from before cluster version 5
+  kHistory = 8,       // leases, spans, and the changes from before the spans
   kChanges = 9,       // written and deleted in key order
   kChangeIndex = 10,  // finds them by key
   kLate = 11,         // delete markers and the late list (late/table.h)

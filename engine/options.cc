@@ -102,10 +102,12 @@ absl::Status Validate(const Options& options) {
   check.Positive("max_requests", options.max_requests);
   check.Positive("max_reads_per_round", options.max_reads_per_round);
   check.Positive("max_lent_sessions", options.max_lent_sessions);
-  check.Demand(options.max_cluster_version >= kClusterVersion1 &&
+  check.Demand(options.max_cluster_version >= kBaseClusterVersion &&
                    options.max_cluster_version <= kLatestClusterVersion,
                "max_cluster_version",
-               absl::StrCat("must be from 1 to ", kLatestClusterVersion.value()).c_str());
+               absl::StrCat("must be from ", kBaseClusterVersion.value(), " to ",
+                            kLatestClusterVersion.value())
+                   .c_str());
   CheckKv(check, options.kv);
   CheckEra(check, options.era);
   CheckTable(check, options);

@@ -50,7 +50,7 @@ struct KvLimits {
   std::size_t nonce_window = 64;  // requests without a session that a node has under way in a group
   // How long a node keeps values that were lost in conflicts of eventual namespaces; 0 = not at all. Its own affair.
   std::uint64_t lost_kept_ms = 0;
-  // For commands logged at cluster version 1, which carry no limits. Equal on all nodes, and never changed. nullopt: as above.
+  // For the oldest logged commands, which carry no limits. Equal on all nodes, and never changed. nullopt: as above.
   std::optional<SizeLimits> version1_sizes = {};
   // Of one general transaction (txn.h). Its compares count as operations.
   std::size_t max_txn_operations = 65'536;

@@ -93,16 +93,16 @@ struct DropGroup {
   GroupId group;
   friend bool operator==(const DropGroup&, const DropGroup&) = default;
 };
-// Cluster time has reached `time_ms`, or is about to (time_floor.h). Needs cluster version 2.
+// Cluster time has reached `time_ms`, or is about to (time_floor.h).
 struct SetTimeFloor {
   std::uint64_t time_ms = 0;
   friend bool operator==(const SetTimeFloor&, const SetTimeFloor&) = default;
 };
-// A member has told this node that it was removed from the cluster. Needs cluster version 4.
+// A member has told this node that it was removed from the cluster.
 struct MarkRemoved {
   friend bool operator==(const MarkRemoved&, const MarkRemoved&) = default;
 };
-// Writes entries that the log has once more, over their damaged copies. Needs cluster version 4.
+// Writes entries that the log has once more, over their damaged copies.
 struct RepairEntries {
   GroupId group;
   Index first;
@@ -118,7 +118,7 @@ struct RepairOrigin {
   std::vector<OriginEntry> entries;
   friend bool operator==(const RepairOrigin&, const RepairOrigin&) = default;
 };
-// Deletes a whole log, which the state store holds durably: it is sealed, or its fallback writes are decided. Needs cluster version 7.
+// Deletes a whole log, which the state store holds durably: it is sealed, or its fallback writes are decided.
 struct DeleteOrigin {
   GroupId group;
   std::uint32_t era = 0;
@@ -126,7 +126,6 @@ struct DeleteOrigin {
   friend bool operator==(const DeleteOrigin&, const DeleteOrigin&) = default;
 };
 // Replaces the final watermarks of the earlier boots. From then on the store records this boot's count with every write.
-// Needs cluster version 7.
 struct SetPastBoots {
   std::vector<Watermark> boots;  // ascending
   friend bool operator==(const SetPastBoots&, const SetPastBoots&) = default;

@@ -299,6 +299,7 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
     } else if (const auto* notice = std::get_if<ClockNotice>(&message.message)) {
       time_.OnNotice(context, frame.from, *notice);
       Removal::NotifyIfRemoved(context, modes_.eras(), frame.from);
+      AskToLeadIfBelowBase(context, frame.from);
     } else if (const auto* disk = std::get_if<DiskNotice>(&message.message)) {
       peers_.SetDisk(frame.from, *disk, step.now.mono);
     } else if (const auto* removal = std::get_if<RemovalNotice>(&message.message)) {
@@ -328,8 +329,6 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
         const Logs logs(context, modes_.eras());
         if (!state_rebuild_.OnReply(logs, frame.from, message.group, *repair))
           log_repair_.OnReply(logs, frame.from, message.group, *repair);
-      } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
-        system_.OnOriginRequest(step, groups_.at(kSystemGroup), frame.from, *origin);
       } else if (const auto* query = std::get_if<ConflictsRequest>(&message.message)) {
         conflicts_.OnRequest(context, frame.from, message.group, *query);
       } else if (const auto* page = std::get_if<ConflictsReply>(&message.message)) {
@@ -402,7 +401,6 @@ void Replica::UpdateDiskCondition(ReplicaContext& context) {
   context.step.disk = disk_.notice();
   // Quiesced groups wake up, to hand over.
   if (disk_.notice().condition >= DiskCondition::kSlow) heartbeats_.WakeUp(context, groups_.Led());
-  if (cluster_version() < kClusterVersion4) return;
   for (const PeerLink& link : peers_.links()) time_.SendNotices(context, link.node);
 }
 
@@ -561,7 +559,7 @@ void Replica::Settle(ReplicaContext& context) {
       if (clock().verified()) expiry_.OnClockVerified(context);
       forwarding_.OnClockChanged(context);
     }
-    if (cluster_version() >= kBaseClusterVersion || !has_fork()) RaiseClusterVersion(context);
+    RaiseClusterVersion(context);
     switches_.Drive(context, modes_.eras(), modes_.Finish(context));
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
@@ -576,7 +574,6 @@ void Replica::Settle(ReplicaContext& context) {
   fallback_.Finish(context);
   boots_.Store(context);
   if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
-  if (cluster_version() >= kClusterVersion2) digests_.Enable();
   digests_.Finish(context.step);
   log_repair_.Finish(logs);
   repair_server_.Finish(logs);

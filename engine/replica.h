@@ -90,8 +90,9 @@ class Replica {
   const ClusterClock& clock() const { return time_.clock(); }
   // The command that makes the median wall clock the calendar, and moves cluster time past every HLC timestamp here.
   SetCalendar CalendarFromWallClock(Now now) const;
+  // By which this node writes and sends.
   ClusterVersion cluster_version() const {
-    return VersionInUse(catalogue().version(), options_.max_cluster_version);
+    return std::max(catalogue().version(), kBaseClusterVersion);
   }
   // 0 until it is durable, so that a node which has shown the ID to a peer never comes back without it.
   ClusterId cluster_id() const;

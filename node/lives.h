@@ -2,7 +2,7 @@
 //
 // Model: a disk that was wiped or put back is found out by whoever knows a life that it has forgotten (net/peer/link.h).
 //   No reply waits for DATA/lives, and one that is damaged says nothing.
-// Stored: a line a member, `node incarnation boot boot-before`. From cluster version 7, lines `heard node boot writes` follow.
+// Stored: a line a member, `node incarnation boot boot-before`. Lines `heard node boot writes` follow.
 // Errors: none. Threads: one.
 #pragma once
 #include <string>

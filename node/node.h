@@ -155,7 +155,7 @@ class Node {
   rpc::Server grpc_;
   AlarmLog alarm_log_{journal_};
   std::optional<MonoTime> scrub_again_at_;  // set by the first scrub for a suspicion
-  ClusterVersion logged_version_ = kClusterVersion1;
+  ClusterVersion logged_version_;
   bool logged_skew_ = false;
   bool is_repairing_log_ = false;
   bool may_have_damaged_segments_ = true;

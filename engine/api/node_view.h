@@ -36,8 +36,6 @@ class NodeView {
   // ---- the cluster
   virtual std::uint64_t cluster_name_digest() const = 0;
   virtual ClusterVersion cluster_version() const = 0;
-  // Whether some member is known not to have announced support for the version.
-  virtual bool HasMemberBelow(ClusterVersion version) const = 0;
   virtual bool IsLinkedWith(NodeId peer) const = 0;
   // The members that this node does not hear, or whose disk is stalled.
   virtual NodeSet UnavailableMembers() const = 0;

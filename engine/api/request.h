@@ -72,7 +72,6 @@ struct Execute {
 class Procedure;
 
 // Runs a procedure (procedure.h). Result: a TxnResult without results; kConditionFailed if a watched key has changed.
-// Needs cluster version 3.
 struct RunProcedure {
   std::shared_ptr<Procedure> procedure;
   bool uses_watches = false;
@@ -119,7 +118,7 @@ struct LimitNamespace {
   GroupId group;
   Quota quota;
 };
-// These three need cluster version 6. Result: LateReply.
+// Result of these three: LateReply.
 struct ChangeFallback {
   GroupId group;
   bool is_allowed = false;
@@ -148,12 +147,8 @@ enum class Failure : std::uint8_t {
   kOptionsNeedMode,  // not applied: its options contradict the mode that the connection requires
   kTooFewReachable,  // not applied; the body is Replicas
   kContention,       // not applied: other writes kept changing what it had read
-  kPartlyApplied,    // unknown: a large delete failed midway
-  kNeedsUpgrade,     // not applied: it needs cluster version 3
-  kNeedsVersion4,    // not applied
   kRestoring,        // not applied: the namespace is reserved for a restore
   kRestoreEnded,     // not applied: the connection's restore does not hold the namespace
-  kNeedsVersion6,    // not applied
 };
 
 struct Replicas {
@@ -204,7 +199,6 @@ struct Limits {
   // Of large batches of writes in flight, and of the values that they are expected to return.
   std::size_t max_write_bytes = std::size_t{16} << 20;
   std::size_t max_batch_bytes = std::size_t{1} << 20;  // a larger transaction is sent alone
-  std::size_t max_optimistic_attempts = 100;           // below cluster version 3
   std::size_t max_long_read_bytes = std::size_t{128} << 20;
   std::size_t max_feed_bytes = std::size_t{32} << 20;  // of recent changes without a history
   Duration lease_checkpoint_every = Seconds(300);

@@ -1,7 +1,7 @@
 // engine/base/writer_id.h — names the boot of a node that has written an origin log.
 //
 // Model: a *writer* is an origin and a boot ID. Each boot appends only to a log of its own, so a node that returns with an old
-//   copy of its disk reuses no sequence number. Boot ID 0 is the one log that an origin has below cluster version 7.
+//   copy of its disk reuses no sequence number. Boot ID 0 is the one log that an origin had before release 0.6.0.
 // Stored and sent: do not change the layout. With boot ID 0, it is that of an origin.
 // Source: docs/internals/adr/0020-one-log-per-boot.md.
 #pragma once
@@ -23,7 +23,7 @@ constexpr BootId BootIdOf(BootNumber boot, std::uint32_t nonce) {
 
 struct WriterId {
   constexpr WriterId() = default;  // none; also stands for a group's Raft log
-  // NOLINTNEXTLINE(google-explicit-constructor): an origin is its own writer below cluster version 7
+  // NOLINTNEXTLINE(google-explicit-constructor): an origin was its own writer before release 0.6.0
   constexpr WriterId(OriginId its_origin, BootId its_boot = {})
       : origin(its_origin), boot(its_boot) {}
 

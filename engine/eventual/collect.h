@@ -14,7 +14,7 @@
 //   that whoever counts only members that have come as far as itself counts no majority that lacks what was released before.
 // Model: `Strip{era, end}` takes the values of the rows before `end` in the expiry index, also of those that arrive later.
 //   It leaves stubs (rows/row.h), so it needs no promises, and works while a member is unreachable.
-// From cluster version 7 on, all three also maintain the coverage (coverage.h), and a `Release` may seal logs (log_sealer.h).
+// All three also maintain the coverage (coverage.h), and a `Release` may seal logs (log_sealer.h).
 // Stored and sent: do not change the layout. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
 #include <algorithm>
@@ -62,8 +62,8 @@ struct Collect {
   Stamp upto;
   VersionVector needs;  // covers every entry of the era up to that stamp
   WasteEnd end = {};
-  bool stores_horizon = false;  // in the meta row; from cluster version 6 on
-  WriterList named = {};        // each voter's writer; from cluster version 7 on
+  bool stores_horizon = false;  // in the meta row; only old entries lack it
+  WriterList named = {};        // each voter's writer; old entries name none
   friend bool operator==(const Collect&, const Collect&) = default;
 };
 
@@ -102,7 +102,7 @@ inline std::optional<Collect> DecodeCollect(std::string_view bytes) {
 struct Strip {
   std::uint32_t era = 0;
   std::string end;  // a key of Table::kExpiry
-  // From cluster version 7 on: whether rows before the horizon go without a stub. That starts a second merge.
+  // Whether rows before the horizon go without a stub. That starts a second merge. Old entries lack it.
   std::optional<bool> may_delete = {};
 };
 
@@ -130,7 +130,7 @@ inline std::optional<Strip> DecodeStrip(std::string_view bytes) {
 struct Release {
   std::uint32_t era = 0;
   VersionVector upto;
-  // The others need cluster version 7.
+  // Old entries lack the others.
   bool covers = false;                // the state records `upto` as covered
   std::vector<OriginEnd> seals = {};  // each within `upto`
   std::uint64_t kept_ends = 0;        // of each origin, in the table of sealed logs; 0: all

@@ -22,7 +22,7 @@ enum class LateReason : std::uint8_t {
   kNotLate,     // it is a conflict of an eventual era
   kOutranked,   // by a write of its key
   kBelowFloor,  // its key may have been deleted
-  kExpired,     // a refresh of a value that is gone, below cluster version 7
+  kExpired,     // a refresh of a value that is gone; only by the rule of old late writes
   kEventual,    // it arrived in an eventual era
   kUnordered,   // its era was not open, or its base is not in the log
   kDisplaced,   // a late write has replaced it without having seen it
@@ -52,7 +52,7 @@ struct Conflict {
   std::string Position() const;
 };
 
-// One byte holds a record's reason and, from cluster version 7 on, `is_refresh`.
+// One byte holds a record's reason and `is_refresh`.
 std::uint8_t EncodeLateReason(const Conflict& record);
 bool DecodeLateReason(std::uint8_t byte, Conflict& record);
 

@@ -7,7 +7,7 @@
 //   write that the refresh's node had collected merges all logs again, until the horizon passes that refresh.
 //   The rows then depend only on the applied index and the merged entries.
 // Invariants: only covered entries are compacted. No entry covers more while a second merge is pending.
-// Stored: part of the meta row; needs cluster version 7.
+// Stored: part of the meta row.
 #pragma once
 #include <algorithm>
 #include <vector>

@@ -5,7 +5,7 @@
 //   stood there at its origin: what it knew of. A dot's bytes never change; `ChainOf` runs over an origin's entries,
 //   so that two logs that differ anywhere differ from there on.
 //   An entry without writes is a *promise*: its origin's log has come so far, and what follows is stamped later.
-//   A *refresh* repeats an earlier write, with its version, and gives it another expiry time. It needs cluster version 3.
+//   A *refresh* repeats an earlier write, with its version, and gives it another expiry time.
 // Invariants: no key twice in an entry.
 // Units: expiry in milliseconds since 1970, 0 = never.
 // Stored and sent: do not change the layouts. Errors: `false` for bytes that `EncodeWrites` would not have written.
@@ -55,7 +55,7 @@ struct EventualWrite {
   Version replaced;  // {} = nothing stood there
   bool is_refresh = false;
   Version value_version = {};  // of a refresh
-  std::string_view seen = {};  // see seen.h; empty below cluster version 6
+  std::string_view seen = {};  // see seen.h; empty in old entries
   friend bool operator==(const EventualWrite&, const EventualWrite&) = default;
 };
 // `version`: that of its entry.

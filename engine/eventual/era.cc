@@ -101,7 +101,7 @@ void Era::Finish(EraContext& context) {
   reads_.Serve(context, core_);
   if (core_.fence.is_fenced() && core_.fence.SetDrain(SwitchProgress(core_, writes_).OwnDrain()))
     core_.schedule.RequestAll();
-  core_.schedule.SetProvisional(context.has_log_per_boot && AreReportsProvisional(context, core_));
+  core_.schedule.SetProvisional(AreReportsProvisional(context, core_));
   for (const PeerReport& peer : core_.reports.peers()) {
     if (!peer.is_up) continue;
     sender_.Send(context, core_, peer);
@@ -111,7 +111,7 @@ void Era::Finish(EraContext& context) {
   receiver_.ArmTimer(context, core_);
   collector_.ArmTimer(context, core_);
   trimmer_.FlushSealed(context, core_.logs);
-  if (context.leads && context.has_log_per_boot) context.out.release = PlanSeal(context, core_);
+  if (context.leads) context.out.release = PlanSeal(context, core_);
 
   CheckInvariants(core_);
   writes_.CheckInvariants(core_);
@@ -190,16 +190,14 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
 void Era::OnReport(EraContext& context, const PeerReport& peer, const EraHave& report) {
   const NodeId from = peer.node;
   const bool is_first = !peer.has_reported;
-  const PeerReports::Screening screening = core_.reports.Screen(context, from, report);
-  if (screening == PeerReports::Screening::kIgnored) return;
-  if (screening == PeerReports::Screening::kHoldsLess) sender_.window(from).OnPeerHoldsLess();
+  if (core_.reports.ForgetIfHoldsLess(from, report)) sender_.window(from).OnPeerHoldsLess();
   for (const OriginTip& tip : report.tips) {
     core_.reports.RecordTip(from, tip);
     if (core_.logs.all().contains(tip.origin))
       core_.forks.Compare(context, from, tip, core_.logs.at(tip.origin));
   }
   core_.lag.OnHave(from, report);
-  // This machine was resumed, or runs on an old disk below cluster version 7.
+  // This machine was resumed from a snapshot of its memory.
   if (report.have.Of(core_.logs.own()) > core_.logs.own_log().last().seq) {
     if (writes_.has_started()) return core_.forks.Add(context, from, core_.logs.own());
     SOMETIMES(true, "era.own_log_is_behind");
@@ -254,7 +252,7 @@ void Era::OnTimer(EraContext& context) {
   receiver_.OnTimer(context, core_);
   if (!collector_.TakeTimer(context.now) || core_.logs.HasGap()) return;
   collector_.Promise(context, core_, writes_);
-  trimmer_.FollowMembers(context, core_);
+  trimmer_.FollowMembers(core_);
   collector_.Plan(context, core_, trimmer_, writes_);
   trimmer_.TrimByCount(context, core_);
 }

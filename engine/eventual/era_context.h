@@ -147,13 +147,10 @@ struct EraContext {
   Duration date_lag = {};            // ClusterClock::lag
   EraOut& out;
   bool takes_deletes = false;  // also without `has_space`
-  bool relays_progress = false;
   // This node's writer. nullopt: the catalogue is being replayed. {}: the one that the era has.
   std::optional<WriterId> own = WriterId();
-  bool sends_tips = false;
-  bool awaits_state = false;      // the node applies no Raft entry until it has a snapshot
-  bool has_log_per_boot = false;  // the cluster is at version 7
-  bool leads = false;             // the Raft log
+  bool awaits_state = false;  // the node applies no Raft entry until it has a snapshot
+  bool leads = false;         // the Raft log
   // The disk is an old copy, and the node has not applied again all that it may have acted on.
   bool may_have_forgotten = false;
   bool has_stale_voters = false;  // for that reason, or until it has applied a committed change

@@ -64,7 +64,6 @@ std::optional<VersionVector> HeldByOneMajority(const EraContext& context, const 
 }
 
 WriterList CurrentWriters(const EraContext& context, const EraCore& core) {
-  if (!context.has_log_per_boot) return {context.writers.begin(), context.writers.end()};
   WriterList writers;
   for (const NodeId voter : context.voters) {
     const PeerReport* const peer = core.reports.Find(voter);

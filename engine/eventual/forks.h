@@ -1,7 +1,7 @@
 // engine/eventual/forks.h — the origin logs of an era that differ between this node and a peer.
 //
 // Model: a log *forks* if its writer reuses sequence numbers. That takes a machine that is resumed with its memory, or an old
-//   disk below cluster version 7. Nothing repairs a fork: the writer's node stops, and the others raise an alarm. Meanwhile they
+//   disk before release 0.6.0. Nothing repairs a fork: the writer's node stops, and the others raise an alarm. Meanwhile they
 //   keep the log, compare no rows, and complete no switch.
 // Source: docs/internals/adr/0020-one-log-per-boot.md.
 #pragma once

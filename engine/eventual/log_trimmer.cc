@@ -10,16 +10,15 @@
 namespace quorate {
 namespace {
 
-// What the Raft log has released of this log. From cluster version 7 on, it must be covered (coverage.h).
-OriginSeq ReleasedOf(const EraContext& context, const EraCore& core, WriterId origin) {
-  return (context.has_log_per_boot ? core.state.coverage().covered : core.gate.released())
-      .Of(origin);
+// What the Raft log has released of this log, and the state covers (coverage.h).
+OriginSeq ReleasedOf(const EraCore& core, WriterId origin) {
+  return core.state.coverage().covered.Of(origin);
 }
 
 bool HasManyUnreleasedBytes(const EraContext& context, const EraCore& core, WriterId origin) {
   const OriginLog& log = core.logs.at(origin);
-  const OriginSeq freed = std::max(ReleasedOf(context, core, origin), log.dropped().seq);
-  return context.has_log_per_boot && log.BytesAfter(freed) >= context.options.max_bytes;
+  const OriginSeq freed = std::max(ReleasedOf(core, origin), log.dropped().seq);
+  return log.BytesAfter(freed) >= context.options.max_bytes;
 }
 
 // A snapshot that is on its way may be older than the seal.
@@ -31,8 +30,7 @@ std::optional<Release> PlanRelease(const EraContext& context, const EraCore& cor
   if (!core.state.MayServe() || core.fence.phase() != SwitchFence::Phase::kOpen)
     return std::nullopt;
   const auto frees_enough = [&](WriterId origin, OriginSeq upto) {
-    const OriginSeq freed =
-        std::max(ReleasedOf(context, core, origin), core.logs.at(origin).dropped().seq);
+    const OriginSeq freed = std::max(ReleasedOf(core, origin), core.logs.at(origin).dropped().seq);
     // A follower can trim only what is released, and may have less disk space than the leader.
     return upto > freed && (upto.value() - freed.value() >= min_entries ||
                             HasManyUnreleasedBytes(context, core, origin));
@@ -43,7 +41,7 @@ std::optional<Release> PlanRelease(const EraContext& context, const EraCore& cor
     return std::nullopt;
   const std::optional<VersionVector> held = HeldByOneMajority(context, core);
   if (!held) return std::nullopt;
-  Release release{core.era, {}, context.has_log_per_boot};
+  Release release{.era = core.era, .upto = {}, .covers = true};
   bool is_worthwhile = false;
   for (const OriginAt& at : held->origins()) {
     const OriginSeq upto = std::min(at.seq, wanted.Of(at.origin));
@@ -63,22 +61,19 @@ void LogTrimmer::Watermark::Follow(OriginSeq reported, const OriginPlace& end) {
   next = end;
 }
 
-void LogTrimmer::FollowMembers(const EraContext& context, const EraCore& core) {
+void LogTrimmer::FollowMembers(const EraCore& core) {
   for (const auto& [origin, log] : core.logs.all()) {
     if (origin == WriterId()) continue;  // stands in until the node has an own log
     Origin& marks = origins_[origin];
     marks.stable.Follow(HeldEverywhere(core, origin), log.last());
-    marks.released.Follow(std::min(ReleasedOf(context, core, origin), log.durable()), log.last());
-    marks.compactable = marks.released.reached;
-    if (!context.has_log_per_boot && marks.compactable.seq < marks.stable.reached.seq)
-      marks.compactable = marks.stable.reached;
+    marks.released.Follow(std::min(ReleasedOf(core, origin), log.durable()), log.last());
   }
 }
 
 void LogTrimmer::TrimByCount(EraContext& context, const EraCore& core) const {
   for (const auto& [origin, marks] : origins_) {
     const OriginSeq dropped = core.logs.at(origin).dropped().seq;
-    if (marks.compactable.seq.value() >= dropped.value() + context.options.drop_every)
+    if (marks.released.reached.seq.value() >= dropped.value() + context.options.drop_every)
       context.out.flush = true;
   }
   VersionVector old;
@@ -86,7 +81,7 @@ void LogTrimmer::TrimByCount(EraContext& context, const EraCore& core) const {
     // A crash may lose the unsynced entries, but not the release.
     const std::uint64_t last = log.durable().value();
     old.Raise(origin, OriginSeq(last - std::min(last, context.options.keep_most)));
-    if (context.has_log_per_boot) old.Raise(origin, HeldEverywhere(core, origin));
+    old.Raise(origin, HeldEverywhere(core, origin));
   }
   context.out.release = PlanRelease(context, core, old, context.options.drop_every);
 }
@@ -97,13 +92,8 @@ void LogTrimmer::TrimByBytes(EraContext& context, EraCore& core, LogLimit limit)
   VersionVector unneeded;
   for (const auto& [origin, log] : core.logs.all()) {
     if (log.bytes() <= limit.bytes) continue;
-    OriginSeq compactable = ReleasedOf(context, core, origin);
-    if (context.has_log_per_boot) {
-      unneeded.Raise(origin, HeldEverywhere(core, origin));
-    } else {
-      compactable = std::max(compactable, HeldEverywhere(core, origin));
-    }
-    compactable = std::min(compactable, log.merged());
+    unneeded.Raise(origin, HeldEverywhere(core, origin));
+    const OriginSeq compactable = std::min(ReleasedOf(core, origin), log.merged());
     const OriginPlace upto = log.KnownPlaceUpTo(compactable);
     if (upto.seq > log.dropped().seq) {
       SOMETIMES(true, "era.trimmed_for_budget");
@@ -153,7 +143,7 @@ void LogTrimmer::OnFlushStarted(const EraCore& core) {
   for (auto& [origin, marks] : origins_) {
     const OriginSeq merged = core.logs.at(origin).merged();
     OriginPlace& upto = marks.flushing;
-    upto = merged >= marks.compactable.seq ? marks.compactable : OriginPlace();
+    upto = merged >= marks.released.reached.seq ? marks.released.reached : OriginPlace();
     if (upto.seq < marks.urgent.seq && marks.urgent.seq <= merged) upto = marks.urgent;
   }
   deleting_.clear();

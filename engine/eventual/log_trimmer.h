@@ -2,7 +2,7 @@
 //
 // Model: an entry is compacted once the Raft log has released it (collect.h), and a flush has made it durable in this node's
 //   state. The leader logs a `Release` for what every member holds. If a member is unreachable for too long, one majority is
-//   enough, and that member will need a snapshot. Below cluster version 7, what every member holds needs no `Release`.
+//   enough, and that member will need a snapshot.
 //   A sealed log (log_sealer.h) is deleted after the next flush.
 // Invariants: a log is compacted no further than it was merged when a flush began, and not while it is known to have forked.
 #pragma once
@@ -16,7 +16,7 @@ namespace quorate {
 class LogTrimmer {
  public:
   // Every few seconds, in this order. The second asks for a flush, and for a release.
-  void FollowMembers(const EraContext& context, const EraCore& core);
+  void FollowMembers(const EraCore& core);
   void TrimByCount(EraContext& context, const EraCore& core) const;
   // For the node's byte budget (engine/replica/log_budget.h). The limit is for each origin's log.
   void TrimByBytes(EraContext& context, EraCore& core, LogLimit limit);
@@ -50,7 +50,6 @@ class LogTrimmer {
     Watermark released;    // this node does, and the Raft log says that a majority does
     OriginPlace urgent;    // to be compacted at the next flush, however few entries it is
     OriginPlace flushing;  // to be compacted when the flush in flight ends
-    OriginPlace compactable;
     friend bool operator==(const Origin&, const Origin&) = default;
   };
 

@@ -34,7 +34,7 @@ struct FoundConflicts {
   std::uint64_t horizon = 0;
   std::vector<Conflict> records = {};
   Stamp lost_refresh = {};  // as in `Coverage`
-  bool has_seen = false;    // one of the writes has `seen`, so the cluster is at version 6
+  bool has_seen = false;    // one of the writes has `seen`
 };
 
 // Merges the writes of one entry. Their keys outlive the overlay. `stripped`: as in `EraCleanup`.

@@ -24,14 +24,13 @@ struct EraEntries {
   bool oldest = false;
   friend bool operator==(const EraEntries&, const EraEntries&) = default;
 };
-// Where the sender's log of an origin ends. Needs cluster version 4.
+// Where the sender's log of an origin ends.
 struct OriginTip {
   WriterId origin;
   OriginPlace last;
-  bool is_adopted = false;  // set only by releases up to 0.5.0, which repaired forks
   friend bool operator==(const OriginTip&, const OriginTip&) = default;
 };
-// What the sender knows another member to hold of an origin. It only serves reports of the lag. Needs cluster version 6.
+// What the sender knows another member to hold of an origin. It only serves reports of the lag.
 struct MemberProgress {
   NodeId member;
   WriterId origin;
@@ -59,11 +58,9 @@ struct EraHave {
   std::uint64_t members = 0;
   // The sender's refreshes that `have` does not cover were or will be made with at least this merged; nullopt: with `have`.
   std::optional<VersionVector> refresh_floor = {};
-  // Releases up to 0.5.0 count their repairs of forks here. With each, `have` may fall.
-  std::uint64_t adoptions = 0;
   std::vector<OriginTip> tips = {};           // in about one message a second
   std::vector<MemberProgress> progress = {};  // with the tips
-  WriterId writer = {};                       // that the sender appends to; needs cluster version 7
+  WriterId writer = {};                       // that the sender appends to
   Digest writers = {};  // with `writer`: of all members' writers, as the sender knows them
   // With `writer`: `have` counts towards no quorum write, because the era may end without some of it.
   bool is_provisional = false;
@@ -80,7 +77,7 @@ struct EraAsk {
   std::uint64_t round = 0;
   friend bool operator==(const EraAsk&, const EraAsk&) = default;
 };
-// The era has ended without the receiver, which can fetch no more of its entries. Needs cluster version 6.
+// The era has ended without the receiver, which can fetch no more of its entries.
 struct EraEnded {
   friend bool operator==(const EraEnded&, const EraEnded&) = default;
 };
@@ -92,7 +89,7 @@ struct EraGossip {
   friend bool operator==(const EraGossip&, const EraGossip&) = default;
 };
 
-// For measuring the round trip (engine/time/link_delays.h). Needs cluster version 6.
+// For measuring the round trip (engine/time/link_delays.h).
 struct NoticeTiming {
   MonoTime sent;                      // on the sender's clock
   std::optional<MonoTime> echo = {};  // on the receiver's

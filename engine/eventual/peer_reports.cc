@@ -9,27 +9,21 @@ void PeerReports::OnLinkUp(NodeId node) {
   PeerReport& peer = RecordOfPeer(peers_, node);
   peer.is_up = true;
   peer.has_reported = false;
-  peer.adoptions = 0;
   peer.tips.clear();
 }
 
 void PeerReports::OnLinkDown(NodeId node) { RecordOfPeer(peers_, node).is_up = false; }
 
-PeerReports::Screening PeerReports::Screen(const EraContext& context, NodeId from,
-                                           const EraHave& report) {
+bool PeerReports::ForgetIfHoldsLess(NodeId from, const EraHave& report) {
   PeerReport& peer = RecordOfPeer(peers_, from);
-  if (report.adoptions < peer.adoptions) return Screening::kIgnored;
-  const bool has_adopted = std::exchange(peer.adoptions, report.adoptions) < report.adoptions;
-  const bool may_hold_less = !std::exchange(peer.has_reported, true) || has_adopted;
-  if (!may_hold_less || !context.sends_tips || report.have.Covers(peer.have))
-    return Screening::kAccepted;
+  if (std::exchange(peer.has_reported, true) || report.have.Covers(peer.have)) return false;
   SOMETIMES(true, "era.peer_holds_less");
   peer.have = {};
   peer.drained_at.reset();
   peer.last_settled = {};
   peer.fence = peer.applied = Index();
   peer.members_epoch = 0;
-  return Screening::kHoldsLess;
+  return true;
 }
 
 void PeerReports::RecordTip(NodeId from, const OriginTip& tip) {

@@ -33,7 +33,6 @@ struct PeerReport {
   Digest drained_rows;                      // and had these rows,
   NodeId drained_rows_of;                   // copied from this member
 
-  std::uint64_t adoptions = 0;
   std::map<WriterId, OriginTip> tips;  // the last ones on the current link
   friend bool operator==(const PeerReport&, const PeerReport&) = default;
 };
@@ -44,13 +43,9 @@ class PeerReports {
   void OnLinkUp(NodeId node);
   void OnLinkDown(NodeId node);
 
-  // A report is recorded in three steps: `Screen`, `RecordTip` for each tip, and `Record`.
-  enum class Screening : std::uint8_t {
-    kIgnored,    // it is outdated
-    kAccepted,   // it adds to the earlier ones
-    kHoldsLess,  // it replaces the earlier ones, which were forgotten
-  };
-  Screening Screen(const EraContext& context, NodeId from, const EraHave& report);
+  // A report is recorded in three steps: this one, `RecordTip` for each tip, and `Record`. Returns whether the earlier reports
+  // were forgotten, because the first one over a new link holds less.
+  bool ForgetIfHoldsLess(NodeId from, const EraHave& report);
   void RecordTip(NodeId from, const OriginTip& tip);
   void Record(NodeId from, const EraHave& report);
   // The peer has sent these entries, so it holds them.

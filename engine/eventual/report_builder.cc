@@ -8,12 +8,12 @@
 namespace quorate {
 namespace {
 
-void AddTips(const EraContext& context, const EraCore& core, EraHave& report) {
+void AddTips(const EraCore& core, EraHave& report) {
   for (const auto& [origin, log] : core.logs.all()) {
     if (log.durable() == OriginSeq() || core.logs.IsSealed(origin)) continue;
     report.tips.push_back({origin, log.KnownPlaceUpTo(log.durable())});
   }
-  if (context.relays_progress) report.progress = ProgressOfPeers(core);
+  report.progress = ProgressOfPeers(core);
 }
 
 }  // namespace
@@ -51,8 +51,8 @@ void SendReportIfDue(EraContext& context, EraCore& core, const OwnWrites& writes
   }
   // A switch compares rows, and must not take a forked log for a diverged state.
   const bool is_drained = report.still && core.fence.is_fenced();
-  if (context.sends_tips && (is_drained || core.schedule.AreTipsDue(peer.node, context.now))) {
-    AddTips(context, core, report);
+  if (is_drained || core.schedule.AreTipsDue(peer.node, context.now)) {
+    AddTips(core, report);
     // A peer that has not reported may not be in this era yet, and needs tips in the first report that it accepts.
     if (peer.has_reported) core.schedule.OnTipsSent(context, peer.node);
   }

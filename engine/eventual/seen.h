@@ -2,8 +2,8 @@
 //
 // Model: a write has seen the chain of rows that it replaced. Its own origin's writes are implied, and `replaced` names the
 //   last row. `seen` adds the latest timestamp of each further origin, and a *horizon*: the chain began at an absent key,
-//   whose rows up to that timestamp had been collected. From cluster version 7 on, a refresh raises it to its replica's.
-//   A write from below cluster version 6 has no `seen`. It counts as having seen all versions up to `replaced`.
+//   whose rows up to that timestamp had been collected. A refresh raises it to its replica's.
+//   An old write has no `seen`. It counts as having seen all versions up to `replaced`.
 // Stored and sent: varints of the horizon, then of (origin, timestamp) pairs. Errors: a malformed rest is ignored.
 #pragma once
 #include <cstdint>

@@ -78,10 +78,8 @@ void TombstoneCollector::Plan(EraContext& context, const EraCore& core, const Lo
                               const OwnWrites& writes) {
   Collect stable = PastRefreshes(context, core, writes, StableEntries(context, core, trimmer));
   // The Raft log already says that nothing older arrives, so the remainder may go even if a member has died since.
-  if (has_remainder_ && stable.upto < horizon_ &&
-      !(context.has_log_per_boot && HasUnnamedEntries(core)))
+  if (has_remainder_ && stable.upto < horizon_ && !HasUnnamedEntries(core))
     stable = {.era = core.era, .upto = horizon_, .needs = {}, .named = core.state.coverage().named};
-  if (!context.has_log_per_boot) stable.named.clear();
   const std::optional<Stamp> expired = FirstExpiredStamp(context);
   const bool has_rows = core.removable.latest() > horizon_ || (expired && stable.upto >= *expired);
   const bool removes_rows =
@@ -125,7 +123,7 @@ Collect TombstoneCollector::PastRefreshes(const EraContext& context, const EraCo
   return stable;
 }
 
-// A Strip may leave stubs before the horizon. So does one after a Collect entry from below cluster version 6.
+// A Strip may leave stubs before the horizon. So does one after an old Collect entry.
 void TombstoneCollector::OnStrip(const Strip& strip) {
   const bool leaves_stubs = !is_horizon_stored_ || !strip.may_delete.value_or(true);
   has_remainder_ = has_remainder_ || (leaves_stubs && horizon_ != Stamp());

@@ -82,7 +82,7 @@ class VersionVector {
   std::shared_ptr<const SealedLogs> sealed_;  // as of `seal_`, or earlier
 };
 
-// One encoding for disk, wire and tokens. Boot IDs and a seal need cluster version 7.
+// One encoding for disk, wire and tokens.
 void Encode(const VersionVector& vector, Encoder& encoder);
 VersionVector DecodeVector(
     Decoder& decoder);  // fails the decoder for what `Encode` would not write

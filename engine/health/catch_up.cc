@@ -108,7 +108,7 @@ void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
     Group& group = Touched(message.group);
     const auto* const have = std::get_if<EraHave>(&gossip->message);
     if (have == nullptr) return;
-    // The peer has an old disk, or an older release has repaired its forked log. Nobody may hold the round's writes any more.
+    // The peer has an old disk. Nobody may hold the round's writes any more.
     auto& reported = group.vectors[from];
     if (reported.era == gossip->era && !have->have.Covers(reported.have)) group.round.reset();
     reported = {gossip->era, have->have};

@@ -4,7 +4,7 @@
 //   a flat list. It travels as the only operation of a transaction (kv/txn.h), and is batched, ordered and retried like one.
 //   A request that changes keys raises the revision by one. A request that fails changes nothing.
 // Ownership: steps are views of the bytes that they were decoded from, or that the caller holds.
-// Units: milliseconds. Stored: do not change the layouts, or reorder `Step`. Logged from cluster version 3 on.
+// Units: milliseconds. Stored: do not change the layouts, or reorder `Step`.
 // Errors: `false` for bytes that the encoders would not have written.
 #pragma once
 #include <cstddef>
@@ -21,7 +21,7 @@ namespace quorate::history {
 
 // A value may be this much longer than max_value_bytes: Kubernetes adds its own fields to objects of 1 MiB.
 inline constexpr std::size_t kExtraValueBytes = std::size_t{512} << 10;
-// From cluster version 4 on, the ranges of a request that writes may hold this many times max_txn_operations keys.
+// The ranges of a request that writes may hold this many times max_txn_operations keys.
 inline constexpr std::size_t kRangeKeysFactor = 16;
 inline constexpr std::string_view kNoUpperBound{"\0", 1};
 
@@ -230,8 +230,8 @@ struct Revoke {
 };
 
 // This much time has passed since the grant or renewal with that serial number. If that is the whole time to live, the
-// lease is revoked. It does nothing after a later renewal, so any node may send it, however late it arrives. From cluster
-// version 4 on, the serial number 0 sets the age of a lease that was imported.
+// lease is revoked. It does nothing after a later renewal, so any node may send it, however late it arrives. The
+// serial number 0 sets the age of a lease that was imported.
 struct Age {
   static constexpr const char* kName = "age";
   std::int64_t lease = 0;
@@ -264,8 +264,7 @@ struct ListLeases {
   static void Fields(auto& /*self*/, auto&& /*field*/) {}
 };
 
-// The changes after the current revision are stored in spans (table.h). It does nothing if they already are. Logged from
-// cluster version 5 on.
+// The changes after the current revision are stored in spans (table.h). It does nothing if they already are.
 struct StartSpans {
   static constexpr const char* kName = "start_spans";
   std::uint64_t min_changes = 0;  // of a span of less than 1 MiB

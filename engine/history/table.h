@@ -11,7 +11,7 @@
 //     'l' lease               → `Lease`
 //     'k' lease, key          → size            the keys attached to a lease
 //     's' serial              → lease           grants and renewals in order, for the nodes' timers
-//   and, for the changes that are stored *singly* because they are older than cluster version 5,
+//   and, for the changes that are stored *singly* because they are older than the spans,
 //     'c' revision, position  → `ChangeRow`
 //     'p' key, revision       → a stored row    what that revision replaced; empty: the key was absent
 //   A key's value at revision R is what its first change above R replaced, or else its current row. So each value is stored once.

@@ -237,7 +237,7 @@ Worker::Attempt Worker::Try(const Prepare& prepare) {
   StateMachine* const machine = states_.UsableMachine(prepare.group);
   if (machine == nullptr) return {};
   absl::StatusOr<StateMachine::PreparedWrites> writes =
-      machine->Prepare(prepare.version, prepare.command.bytes(), replica_.cluster_version());
+      machine->Prepare(prepare.version, prepare.command.bytes());
   Prepared prepared{.group = prepare.group,
                     .era = prepare.version.era,
                     .stamp = Stamp(prepare.version.ord),

@@ -1,7 +1,7 @@
 // engine/kv/conflict_log.h — one node's latest conflict records of one namespace, in Table::kLost.
 //
 // Model: the records are no part of the replicated state. A state that replaces another one gets a copy of them.
-//   Below cluster version 6 only records with values are stored, and no totals, so that older releases can read the table.
+//   For old writes, only records with values are stored, and no totals.
 // Stored: a record is a row under its position, with the winner's version, and flags in place of the expiry time.
 //   The totals are under the empty key. Errors: the state store's, and DataLoss for malformed rows.
 #pragma once

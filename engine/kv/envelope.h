@@ -98,7 +98,7 @@ struct Nonce {
   friend bool operator==(const Nonce&, const Nonce&) = default;
 };
 
-// Follows the nonce in the opening of an implicit session, from cluster version 3 on.
+// Follows the nonce in the opening of an implicit session.
 inline constexpr std::string_view kImplicitSessionTag = "\x01";
 
 inline std::string EncodeNonce(const Nonce& nonce, std::string_view command = {}) {

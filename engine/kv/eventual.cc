@@ -1,6 +1,5 @@
 // The state machine in an eventual era: commands become writes that name what they replace, entries are merged.
 #include <algorithm>
-#include <bitset>
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
@@ -9,86 +8,25 @@
 #include "engine/kv/own_query.h"
 #include "engine/kv/state_machine.h"
 #include "engine/kv/txn_batch.h"
-#include "engine/kv/v1/execute.h"
 #include "engine/late/table.h"
 #include "engine/rows/overlay.h"
 
 namespace quorate {
-namespace {
-
-// In order; of a key that is written twice the last one, where the first one stood.
-EventualWrites WritesOf(const CommandView& command) {
-  EventualWrites writes;
-  std::bitset<4096> seen;  // of the keys' check values: most need no search
-  const auto add = [&](std::string_view key, std::optional<std::string_view> value,
-                       std::uint64_t expiry_ms = 0) {
-    const std::size_t bit = Crc32c(key) % seen.size();
-    const auto known = !seen[bit]
-                           ? writes.end()
-                           : std::find_if(writes.begin(), writes.end(),
-                                          [&](const EventualWrite& one) { return one.key == key; });
-    seen[bit] = true;
-    EventualWrite write{.key = key, .value = value, .expiry_ms = expiry_ms, .replaced = {}};
-    if (known == writes.end()) {
-      writes.push_back(write);
-    } else {
-      *known = write;
-    }
-  };
-  switch (command.tag) {
-    case CommandTag::kPut:
-      add(command.key, command.value, command.expiry_ms);
-      return writes;
-    case CommandTag::kDelete:
-      add(command.key, std::nullopt);
-      return writes;
-    case CommandTag::kBatch:
-      for (const WriteView& write : command.writes) add(write.key, write.value, write.expiry_ms);
-      return writes;
-    case CommandTag::kPutIfAbsent:
-    case CommandTag::kCasValue:
-    case CommandTag::kCasVersion:
-    case CommandTag::kIncrement:
-    case CommandTag::kSetExpiry:
-    case CommandTag::kTransactions:
-      break;
-  }
-  UNREACHABLE("a command that asks what stands there is no eventual one");
-}
-
-}  // namespace
 
 absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version& version,
-                                                                   std::string_view command,
-                                                                   ClusterVersion cluster) {
+                                                                   std::string_view command) {
   REQUIRE(map_ != nullptr);
-  CommandView view;
-  const bool is_command = DecodeCommandView(command, view);
-  REQUIRE(is_command);
+  TxnBatch batch;
+  const bool is_batch = DecodeTxnBatch(TxnBatchOf(command).value_or(""), batch);
+  REQUIRE(is_batch);
   // What is over when the write is made was not there for it.
   const std::uint64_t date_ms = std::max(meta_.expired_before, MillisOf(Stamp(version.ord)));
   RowOverlay rows(*map_, space_, date_ms);
   rows.NeverFlush();
-  EventualWrites writes;
-  std::string txn_reply;
-  std::list<std::string> refreshed_values;
-  if (view.tag == CommandTag::kTransactions) {
-    TxnBatch batch;
-    const bool is_batch = DecodeTxnBatch(view.value, batch);
-    REQUIRE(is_batch);
-    absl::StatusOr<BlindBatch> blind =
-        PrepareBatch(batch, ContextOf(batch.clock, version, limits_.txn_sizes(), limits_), rows,
-                     prepared_, meta_);
-    if (!blind.ok()) return blind.status();
-    writes = std::move(blind->writes);
-    refreshed_values = std::move(blind->values);
-    txn_reply = std::move(blind->reply);
-  } else {
-    REQUIRE(IsUnconditional(view));
-    writes = WritesOf(view);
-    rows.Prefetch(writes);
-  }
-  bool found_row = false;
+  absl::StatusOr<BlindBatch> blind = PrepareBatch(
+      batch, ContextOf(batch.clock, version, limits_.txn_sizes(), limits_), rows, prepared_, meta_);
+  if (!blind.ok()) return blind.status();
+  EventualWrites& writes = blind->writes;
   Size growth;
   absl::InlinedVector<PreparedRows::Row, 1> prepared;
   prepared.reserve(writes.size());
@@ -100,14 +38,12 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
     RowRank last = (*found)->rank();
     Version replaced_by_last = (*found)->replaced();
     write.seen = (*found)->seen();
-    found_row = (*found)->present();
     const Size stored = (*found)->SizeUnder(write.key);
     Size before = stored;
     const PreparedRows::Row* const own = prepared_.Find(write.key);
     if (own != nullptr && own->rank > last) {
       last = own->rank;
       replaced_by_last = own->replaced;
-      found_row = own->value && !IsOver(own->expiry_ms, date_ms);
       before = own->size;
       write.seen = own->seen;
     }
@@ -115,12 +51,11 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
     SOMETIMES(write.is_refresh, "era.refreshed");
     write.replaced = write.is_refresh ? replaced_by_last : last.version;
     if (write.is_refresh) write.value_version = last.version;
-    // After a restart the node may not know the cluster version yet, but its state does.
     const Ancestry ancestry{last.version, replaced_by_last, write.seen};
     const std::uint64_t horizon = meta_.cleanup.horizon;
-    if (!write.is_refresh && (cluster >= kClusterVersion6 || !write.seen.empty())) {
+    if (!write.is_refresh) {
       write.seen = seen.emplace_back(SeenAfter(ancestry, version, horizon));
-    } else if (write.is_refresh && !meta_.coverage.named.empty()) {
+    } else if (!meta_.coverage.named.empty()) {
       write.seen = seen.emplace_back(SeenOfRefresh(ancestry, version.era, horizon));
     }
     const Size after = write.value.has_value() ? SizeOfRow(write.key, *write.value) : Size{};
@@ -143,20 +78,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
       prepared[i].value = entry.bytes().substr(positions[i].value, value->size());
     prepared_.Put(std::move(prepared[i]));
   }
-  if (!txn_reply.empty())
-    return PreparedWrites{.writes = entry, .reply = Payload(std::move(txn_reply))};
-  // The reply says what a strong namespace would: a delete whether there was a row, as far as this node knows.
-  const bool missed = view.tag == CommandTag::kDelete && !found_row;
-  ReplyWriter reply(missed ? ReplyStatus::kNotFound : ReplyStatus::kOk, meta_.revision);
-  const auto add_row = [&](std::string_view key, bool is_put) {
-    reply.Row(key, is_put ? version : Version{}, std::nullopt);
-  };
-  if (view.tag == CommandTag::kBatch) {
-    for (const WriteView& write : view.writes) add_row(write.key, write.value.has_value());
-  } else {
-    add_row(view.key, view.tag == CommandTag::kPut);
-  }
-  return PreparedWrites{.writes = entry, .reply = Payload(std::move(reply).Finish())};
+  return PreparedWrites{.writes = entry, .reply = Payload(std::move(blind->reply))};
 }
 
 // What is merged here already is found in the rows.

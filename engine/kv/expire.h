@@ -18,7 +18,7 @@ namespace quorate {
 
 struct Expire {
   std::uint64_t upto_ms = 0;
-  // The removed rows leave expiry markers, not delete markers (late/table.h). Needs cluster version 7.
+  // The removed rows leave expiry markers, not delete markers (late/table.h).
   bool has_expiry_markers = false;
   friend bool operator==(const Expire&, const Expire&) = default;
 };

@@ -5,7 +5,6 @@
 #include "engine/eventual/entry.h"
 #include "engine/history/range_rows.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/v1/command_view.h"
 #include "engine/late/entry.h"
 #include "engine/rows/meta.h"
 
@@ -51,16 +50,8 @@ void NeededRows::AddLate(std::string_view payload) {
 }
 
 void NeededRows::AddCommand(std::string_view command) {
-  const std::optional<std::string_view> encoded = TxnBatchOf(command);
-  if (!encoded) {
-    CommandView old;
-    if (!DecodeCommandView(command, old)) return;
-    if (old.tag != CommandTag::kBatch) read_.push_back(old.key);
-    for (const WriteView& write : old.writes) read_.push_back(write.key);
-    return;
-  }
   TxnBatch batch;
-  if (!DecodeTxnBatch(*encoded, batch)) return;
+  if (!DecodeTxnBatch(TxnBatchOf(command).value_or(""), batch)) return;
   for (const Txn& txn : batch.txns) {
     const TxnSummary summary = Summarize(txn);
     std::vector<std::string_view>& keys = summary.is_blind ? replaced_ : read_;

@@ -11,7 +11,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
 #include "engine/kv/txn_batch.h"
-#include "engine/kv/v1/execute.h"
+#include "engine/kv/v1/command.h"
 #include "engine/late/applier.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/meta_rows.h"
@@ -113,7 +113,6 @@ struct StateMachine::Round {
   RowOverlay rows;
   KvMeta meta;
   history::Recorder recorder;
-  CommandView command;
   std::vector<MapChange> changes;
   std::vector<ApplyResult>& results;
   const std::size_t results_before;
@@ -331,20 +330,23 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
     round.results.push_back({index, index, Payload(refused)});
     return absl::OkStatus();
   }
+  const Version version{.era = mode.era, .ord = index.value(), .origin = round.meta.strong_origin};
+  const KvLimits limits = LimitsFor(envelope, limits_);
   const std::optional<std::string_view> batch = TxnBatchOf(envelope.command);
-  if (batch ? !DecodeTxnBatch(*batch, round.batch)
-            : !DecodeCommandView(envelope.command, round.command)) {
+  absl::StatusOr<std::optional<std::string>> applied = std::nullopt;
+  if (!batch) {
+    applied = v1::Apply(envelope.command, version, limits, round.rows, round.meta);
+  } else if (DecodeTxnBatch(*batch, round.batch)) {
+    applied = ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
+                         round.recorder, round.collected, claims_,
+                         round.late.OnCommand(envelope.submitter));
+  }
+  if (!applied.ok()) return applied.status();
+  std::optional<std::string>& reply = *applied;
+  if (!reply) {
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return absl::OkStatus();
   }
-  const Version version{.era = mode.era, .ord = index.value(), .origin = round.meta.strong_origin};
-  const KvLimits limits = LimitsFor(envelope, limits_);
-  absl::StatusOr<std::string> reply =
-      batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
-                         round.recorder, round.collected, claims_,
-                         round.late.OnCommand(envelope.submitter))
-            : Execute(round.command, version, limits, round.rows, round.meta);
-  if (!reply.ok()) return reply.status();
   if (has_session && batch && reply->size() > limits.max_recorded_results()) {
     ReplyHead head;
     DecodeReplyHead(*reply, head);
@@ -662,16 +664,13 @@ absl::StatusOr<Payload> StateMachine::RecordedReply(SessionId session, SessionSe
 
 absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64_t date_ms) const {
   REQUIRE(map_ != nullptr);
-  QueryView view;
   TxnBatch batch;
-  const bool is_batch = TxnBatchOf(query).has_value();
-  if (!DecodeQueryView(query, view) || (is_batch && !DecodeTxnBatch(view.from, batch)))
+  if (!DecodeTxnBatch(TxnBatchOf(query).value_or(""), batch))
     return Refused(ReplyStatus::kMalformed, meta_.revision);
   const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
   absl::StatusOr<std::string> reply =
-      is_batch ? AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows,
-                             meta_, &tombstone_runs_)
-               : AnswerQuery(view, limits_, rows, meta_);
+      AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows, meta_,
+                  &tombstone_runs_);
   if (!reply.ok()) return reply.status();
   return Payload::AfterSpace(*std::move(reply), 0);  // it rarely needs a digest
 }

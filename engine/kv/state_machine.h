@@ -120,9 +120,8 @@ class StateMachine {
   };
   // What a command writes under this version, with the versions that it finds: those in the map, and of commands that
   // were prepared before and are not merged yet. A key that a batch writes twice is written once.
-  // Requires: IsUnconditional, within the limits, at least one write; versions ascend.
-  absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command,
-                                         ClusterVersion cluster = kLatestClusterVersion);
+  // Requires: each transaction is mergeable or only gets, and one writes; versions ascend.
+  absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command);
   // Merges entries first, first + 1, … of `origin` in one batch. Requires: it is in this eventual era; No effect unless
   // first = merged + 1, or the second merge of that log (coverage.h) continues there.
   absl::Status Merge(std::uint32_t era, WriterId origin, OriginSeq first,

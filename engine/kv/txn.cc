@@ -101,8 +101,6 @@ void SummarizeStep(const history::Step& step, TxnSummary& summary) {
     touches({import->key}, false);
   } else {
     summary.is_namespace_wide |= !std::holds_alternative<history::If>(step);
-    const auto* const age = std::get_if<history::Age>(&step);
-    summary.needs_version4 |= age != nullptr && age->serial == 0;
   }
 }
 
@@ -144,7 +142,6 @@ struct FieldSummarizer {
     summary.writes |= Op::kClass != OpClass::kRead;
     summary.is_blind &= Op::kClass == OpClass::kBlindWrite || kIsWithoutRows;
     summary.has_range |= kIsOneOf<Op, RangeOp, CountOp, DeleteRangeOp>;
-    summary.needs_version4 |= kIsOneOf<Op, VersionOp, BatchOp, LeasedPutOp>;
     without_rows += kIsWithoutRows ? 1 : 0;
     blind_writes += Op::kClass == OpClass::kBlindWrite ? 1 : 0;
     if constexpr (std::is_same_v<Op, ExpireOp>) summary.refreshes += op.is_refresh() ? 1 : 0;

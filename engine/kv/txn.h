@@ -7,8 +7,7 @@
 //   (owned_txn.h).
 // Adding an operation: append a struct to `TxnOp`, and a `Run` overload to txn_evaluator.cc. Encoding, rendering and
 //   size limits follow from its `Fields`.
-// Units: milliseconds. Stored: do not change the layouts, or reorder `TxnOp`. Logged from cluster version 3 on; the
-//   operations after ClaimOp from version 4 on.
+// Units: milliseconds. Stored: do not change the layouts, or reorder `TxnOp`.
 // Errors: `false` for bytes that the encoders would not have written.
 #pragma once
 #include <cstddef>
@@ -320,7 +319,6 @@ struct TxnSummary {
   bool is_history = false;  // it has a HistoryOp
   // It is one whose result or effect concerns more than its keys: leases, or the history itself.
   bool is_namespace_wide = false;
-  bool needs_version4 = false;  // in the log
 
   bool Exceeds(const SizeLimits& limits) const {
     return operations > limits.max_batch_operations || bytes > limits.max_batch_bytes ||
@@ -336,7 +334,7 @@ struct TxnBatch {
   absl::InlinedVector<Txn, 1> txns;  // at least one
 };
 
-// The first byte of a command or query that is a batch. The others are those of kv/v1/.
+// The first byte of a command or query. Stored logs also have the commands of kv/v1/, with lower tags.
 inline constexpr std::uint8_t kTxnBatchTag = 9;
 
 // Builds such a command or query: the tag, the clock, then each encoded transaction.

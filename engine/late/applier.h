@@ -11,7 +11,7 @@
 //     what clients read raises the revision. A value or a delete that the write replaces unseen is listed.
 //   * Every write that arrives in an eventual era is listed, because replicas differ there.
 //   The floor rises with range deletes, collections and dropped delete markers, and when an era opens.
-//   Below cluster version 7, no rank is inherited, and a refresh of an absent key is listed.
+//   In an old page, no rank is inherited, and a refresh of an absent key is listed.
 // Invariants: no verdict depends on the batches, or on which expired rows and tombstones are still stored.
 // Errors: the state store's.
 #pragma once

@@ -1,4 +1,4 @@
-// engine/late/cursor_table.h — the cursors of late writes from cluster version 7 on, and the cuts of ended eras.
+// engine/late/cursor_table.h — the cursors of late writes, and the cuts of ended eras.
 //
 // Model: one `LogEnds` for each era and branch (state.h). It can be large and rarely changes, so copies share it.
 // Stored: beside the meta row (rows/meta_rows.h). Errors: a failed decoder for malformed bytes.

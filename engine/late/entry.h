@@ -3,7 +3,7 @@
 // Model: any entry may be repeated, delayed or lost. Its result is an encoded `LateReply`. late/applier.h states the rule.
 //   A *fallback write* is an `EventualWrite` in an origin log of a strong era, whose `replaced` is its `FallbackBase`.
 //   A compaction of that log repeats it in a later entry. Its `seen` is then the timestamp that it was made with.
-// Stored and sent: do not change the layouts; needs cluster version 6. Errors: nullopt for malformed bytes.
+// Stored and sent: do not change the layouts. Errors: nullopt for malformed bytes.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -20,7 +20,7 @@ OriginPlace AppliedCursor(const Raft& raft, const LateLogId& id, NodeId branch) 
   return raft.late().CursorOf(id.era, id.origin, branch);
 }
 
-// Below cluster version 7, a node's own log is short only on an old copy of its disk, where it may have forked.
+// A node's own log without a boot ID is short only on an old copy of its disk, where it may have forked.
 bool MayBeShortCopy(const ReplicaContext& context, const LateLogId& id) {
   const auto origin = context.catalogue.origins().find(id.origin.origin);
   return id.origin.boot != BootId() || origin == context.catalogue.origins().end() ||
@@ -262,16 +262,16 @@ void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, Late
       window.sent.empty() ? cursor.place.value_or(OriginPlace()) : window.sent.back().end;
   const bool is_compacted = IsFallbackLog(raft, window.id) && follows.seq < log.dropped().seq;
   SOMETIMES(is_compacted, "fallback.compacted_log_drained");
-  Payload payload(EncodeLateEntry(LateWrites{
-      .era = window.id.era,
-      .origin = window.id.origin,
-      .branch = cursor.branch,
-      .follows = follows,
-      .end = page.end,
-      .lost = page.lost,
-      .entries = std::move(page.entries),
-      .is_version7 = context.step.version >= kClusterVersion7 || window.id.origin.boot != BootId(),
-      .complete_at = is_compacted ? log.durable() : OriginSeq()}));
+  Payload payload(
+      EncodeLateEntry(LateWrites{.era = window.id.era,
+                                 .origin = window.id.origin,
+                                 .branch = cursor.branch,
+                                 .follows = follows,
+                                 .end = page.end,
+                                 .lost = page.lost,
+                                 .entries = std::move(page.entries),
+                                 .is_version7 = true,
+                                 .complete_at = is_compacted ? log.durable() : OriginSeq()}));
   window.sent.push_back({page.end, payload.size(), writes, context.step.now.mono});
   drain.retry_at = kNever;
   Propose(context, raft, std::move(payload));

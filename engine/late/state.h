@@ -6,7 +6,7 @@
 // Invariants: eras ascend. An era that is not open is forgotten, unless it is the current one, or one of the latest `max_late_eras`
 //   with absentees or a branch cursor. Fallback is allowed only in a strong era, in which then only leaving nodes have debts.
 //   No era is open while there is a history.
-// Stored: part of the meta row; needs cluster version 6, or 7 with `expiries` or `holds`. Only `table` is stored apart from it.
+// Stored: part of the meta row. Only `table` is stored apart from it.
 #pragma once
 #include <cstddef>
 #include <cstdint>

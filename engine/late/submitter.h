@@ -3,7 +3,7 @@
 // Model: while fallback is allowed, a command names the node that submitted it, and that node's last fallback write at the time.
 //   The rows of its plain writes (kv/txn.h) keep both, and the node's later fallback writes outrank them (applier.h). A command
 //   that reaches the log after such a write is refused. So a write in doubt never undoes what its node acknowledged later.
-// Stored: in the command's envelope; needs cluster version 7.
+// Stored: in the command's envelope.
 #pragma once
 #include "engine/base/strong.h"
 #include "engine/eventual/clock.h"

@@ -2,7 +2,7 @@
 //
 // Model: the first byte of a key in Table::kLate says what it is.
 //     'a' or 'b', key → a tombstone or a stub   a delete marker of an even or odd set
-//     'c' or 'd', key → a stub                  an expiry marker, likewise; from cluster version 7 on
+//     'c' or 'd', key → a stub                  an expiry marker, likewise
 //     'l', position   → a record                of the late list
 //   A full set of markers becomes the old one, and the set before it is dropped. The floor then covers its deletes. Its
 //   expiries are forgotten: a late write undoes nothing if the key has expired. A set, and the list, are each deleted as one

@@ -3,7 +3,7 @@
 namespace quorate {
 namespace {
 
-// In the phase's byte: the absentees follow at the end. Needs cluster version 6.
+// In the phase's byte: the absentees follow at the end.
 constexpr unsigned kHasAbsentees = 0x80;
 
 template <class Enum>

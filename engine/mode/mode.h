@@ -39,8 +39,7 @@ enum class GivenUp : std::uint8_t {  // stored: do not renumber
   kDiffers = 7,       // replicas that hold the same entries have different rows: damage
   kMemberAhead =
       8,  // a member's clock, or an entry that it holds, is ahead of its time, or it does not know the date
-  kMembersChange = 9,  // who takes part is being changed; a switch is not begun meanwhile
-  // These need cluster version 6.
+  kMembersChange = 9,   // who takes part is being changed; a switch is not begun meanwhile
   kNoMajority = 10,     // an absentee is no member, or the others are no majority of the voters
   kAbsenteeLeads = 11,  // and could not transfer leadership
 };

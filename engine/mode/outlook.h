@@ -29,7 +29,7 @@ struct SwitchOutlook {
   // many entries.
   unsigned round_trips = 0;
   std::uint64_t to_fetch = 0;
-  // The rest needs cluster version 6. Below it, `voters` is empty.
+  // A leader of release 0.6.0 may leave the rest empty, until its catalogue has caught up.
   NodeSet voters = {};
   NodeSet learners = {};
   NodeSet away = {};     // unreachable; a switch back to strong would have to leave them out

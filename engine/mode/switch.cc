@@ -128,8 +128,6 @@ const char* RefusalText(SwitchStatus status) {
              "remove it";
     case SwitchStatus::kLateListFull:
       return "the list of late writes is full; review and clear it first";
-    case SwitchStatus::kOldVersion:
-      return "this needs cluster version 6; upgrade all members first";
     case SwitchStatus::kNotAMember:
       return "a node to leave out is not a member of the namespace";
     case SwitchStatus::kNoMajority:
@@ -149,7 +147,7 @@ std::string Encode(const SwitchMode& request) {
   Encoder encoder(out);
   encoder.U8(static_cast<std::uint8_t>(request.to));
   encoder.U32(request.epoch);
-  if (!request.needs_version6()) return out;
+  if (!request.force && request.absent.empty()) return out;
   EncodeNodes(request.absent, encoder);
   encoder.U8(request.force ? 1 : 0);
   return out;
@@ -162,7 +160,7 @@ std::optional<SwitchMode> DecodeSwitchMode(std::string_view bytes) {
     request.absent = DecodeNodes(decoder);
     const std::uint8_t force = decoder.U8();
     request.force = force == 1;
-    if (force > 1 || !request.needs_version6()) return std::nullopt;
+    if (force > 1 || (!request.force && request.absent.empty())) return std::nullopt;
   }
   if (!decoder.done()) return std::nullopt;
   return request;

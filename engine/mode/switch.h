@@ -27,7 +27,6 @@ struct SwitchMode {
   std::uint32_t epoch = 0;  // that is to end
   NodeSet absent = {};      // counts only in a switch to strong
   bool force = false;       // switch to eventual although late writes are outstanding
-  bool needs_version6() const { return force || !absent.empty(); }
   friend bool operator==(const SwitchMode&, const SwitchMode&) = default;
 };
 
@@ -40,7 +39,6 @@ enum class SwitchStatus : std::uint8_t {  // stored: do not renumber
   kHasHistory = 5,
   kLateListFull = 6,
   // These are found before the request is logged (engine/inspection.h).
-  kOldVersion = 7,
   kNotAMember = 8,
   kNoMajority = 9,
 };
@@ -81,7 +79,7 @@ struct SwitchStep {
   Digest rows = {};             // kComplete: of all that the next era begins with
   // kComplete with absentees, or with `stores_cut`: one for each writer that `upto` lists, in its order.
   std::vector<OriginEnd> ends = {};
-  bool stores_cut = false;  // for nodes that return with an old disk; from cluster version 7 on
+  bool stores_cut = false;  // for nodes that return with an old disk; old entries lack it
   friend bool operator==(const SwitchStep&, const SwitchStep&) = default;
 };
 

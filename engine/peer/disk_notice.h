@@ -15,7 +15,7 @@ enum class DiskCondition : std::uint8_t {
 };
 const char* NameOf(DiskCondition condition);
 
-// Sent with every clock notice, and when the condition changes. Needs cluster version 4.
+// Sent with every clock notice, and when the condition changes.
 struct DiskNotice {
   DiskCondition condition = DiskCondition::kHealthy;
   Duration sync_time = {};  // the median of the latest log syncs; 0: too few were recent

@@ -3,7 +3,6 @@
 // Model: a disk that was restored from an old copy lacks writes that it once had. Peers remember the latest watermark that
 //   they have heard from a node, and the node compares it with the final watermarks of its past boots. Each boot counts
 //   from 1: with a single counter, a restored node that runs alone would overtake what its peers remember.
-// Needs cluster version 7.
 #pragma once
 #include <cstddef>
 #include <span>

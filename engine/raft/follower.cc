@@ -150,7 +150,7 @@ void Raft::OnCommitNotice(StepContext& context, NodeId from, const CommitNotice&
 void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& item) {
   if (item.term == hard_.term && leads()) return context.out.Drop(DropReason::kNotInThisRole);
   const bool stale = item.term < hard_.term;
-  const bool lacks_space = context.space != Space::kEnough && context.version >= kClusterVersion3;
+  const bool lacks_space = context.space != Space::kEnough;
   bool rests = false;
   if (stale) {
     context.out.Drop(

@@ -82,11 +82,10 @@ struct CommitNotice {
 struct HeartbeatItem {
   GroupId group;
   Term term;
-  ReadCounter counter;  // the latest read round of this leadership
-  EntryId commit;       // at most what this peer is known to hold
-  bool sleeps = false;  // there will be no more of them until something happens in the group
-  bool lacks_space =
-      false;  // no quorum has disk space, so writes are refused; from cluster version 3
+  ReadCounter counter;       // the latest read round of this leadership
+  EntryId commit;            // at most what this peer is known to hold
+  bool sleeps = false;       // there will be no more of them until something happens in the group
+  bool lacks_space = false;  // no quorum has disk space, so writes are refused
   bool ends_recovery =
       false;  // `commit` covers an entry that was appended for the receiver's recovery or wait
   friend bool operator==(const HeartbeatItem&, const HeartbeatItem&) = default;
@@ -106,7 +105,7 @@ struct HeartbeatReplyItem {
   // The replier is at exactly the asked term, a voter of the group, and neither candidate nor leader.
   bool follows = false;
   bool rests = false;        // and nothing of the group is under way there: it may sleep
-  bool lacks_space = false;  // on the replier's disk; from cluster version 3
+  bool lacks_space = false;  // on the replier's disk
   bool is_recovering = false;
   bool is_waiting = false;
   friend bool operator==(const HeartbeatReplyItem&, const HeartbeatReplyItem&) = default;
@@ -217,7 +216,7 @@ struct InspectReply {
   friend bool operator==(const InspectReply&, const InspectReply&) = default;
 };
 
-// For a page of the receiver's conflict records (eventual/conflict.h). Needs cluster version 6.
+// For a page of the receiver's conflict records (eventual/conflict.h).
 struct ConflictsRequest {
   RequestId id;  // at the sender
   Payload query;
@@ -242,7 +241,7 @@ struct VersionNotice {
   friend bool operator==(const VersionNotice&, const VersionNotice&) = default;
 };
 
-// The digest of the sender's strong state at `index`. Needs cluster version 2.
+// The digest of the sender's strong state at `index`.
 struct DigestReport {
   Index index;
   Digest digest;
@@ -251,20 +250,20 @@ struct DigestReport {
   friend bool operator==(const DigestReport&, const DigestReport&) = default;
 };
 
-// Between the protocol adapters of two nodes. The engine neither sends nor receives it. Needs cluster version 3.
+// Between the protocol adapters of two nodes. The engine neither sends nor receives it.
 struct AdapterNotice {
   Payload bytes;
   friend bool operator==(const AdapterNotice&, const AdapterNotice&) = default;
 };
 
-// The receiver was removed from the cluster, and the removal can no longer be cancelled. Needs cluster version 4.
+// The receiver was removed from the cluster, and the removal can no longer be cancelled.
 struct RemovalNotice {
   // How many of the receiver's writes to an eventual namespace the sender holds.
   struct Held {
     GroupId group;
     std::uint32_t era = 0;
     OriginSeq writes;
-    BootId boot = {};  // of their log; needs cluster version 7
+    BootId boot = {};  // of their log
     friend bool operator==(const Held&, const Held&) = default;
   };
   std::vector<Held> held;

@@ -158,7 +158,7 @@ struct StepContext {
   const ClusterClock& clock;
   const Expiries& expiries;
   SnapshotAdmission& snapshots_in;
-  ClusterVersion version = kClusterVersion1;
+  ClusterVersion version = kBaseClusterVersion;
   std::size_t snapshots_open = 0;       // groups of which this node is sending a snapshot
   DiskNotice disk = {};                 // this node's
   bool lacks_version_entry = false;     // the catalogue is below `version`

@@ -366,10 +366,7 @@ Entry Raft::Barrier(const StepContext& context) const {
   }
   const bool may_lack_writes =
       recovery_.is_restored() || HasMajorityIn(configuration(), leadership()->untrusted.recovering);
-  if (!may_lack_writes || group_ == kSystemGroup ||
-      context.version < VersionOf(EntryKind::kRestartHistory))
-    return {hard_.term, EntryKind::kBarrier, {}};
-  if (context.version < kClusterVersion4) return {hard_.term, EntryKind::kRestartHistory, {}};
+  if (!may_lack_writes || group_ == kSystemGroup) return {hard_.term, EntryKind::kBarrier, {}};
   const Revision restored = recovery_.restored_revision().value_or(Revision());
   const std::int64_t time =
       history::RevisionTime(history::Signed(restored), context.now.wall.ns / 1000);

@@ -264,8 +264,7 @@ void Raft::SendWhatIsDue(StepContext& context, Leader& leader, Progress& peer) {
   if (peer.needs_state && peer.state != ProgressState::kSnapshot)
     RequestChunk(context, leader, peer);
   // A voter on an old disk may be needed to commit that end. It gets the log, and asks for a state if it cannot apply it.
-  const bool may_be_needed =
-      context.version >= kClusterVersion6 && configuration().IsVoter(peer.node);
+  const bool may_be_needed = configuration().IsVoter(peer.node);
   if (waits && !may_be_needed && peer.state != ProgressState::kSnapshot) return;
   switch (peer.state) {
     case ProgressState::kSnapshot:

@@ -19,9 +19,8 @@ namespace {
 
 constexpr unsigned kGenerationsPerBootBits = 20;
 
-// The node's transfers share one window. At cluster version 1 the receiver may drop a chunk that arrives early.
+// The node's transfers share one window.
 WindowLimit SendingLimit(const StepContext& context) {
-  if (context.version < kClusterVersion2) return {};
   return {.chunks = context.options.max_inflight_messages,
           .bytes = context.options.max_inflight_bytes /
                    std::max<std::size_t>(context.snapshots_open, 1)};

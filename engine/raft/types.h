@@ -19,7 +19,7 @@ namespace quorate {
 struct HardState {
   Term term;
   NodeId vote;  // in `term`; nobody = 0. Cleared only by a higher term.
-  // The disk is an old copy, and what it has forgotten may still matter (recovery.h). Needs cluster version 7.
+  // The disk is an old copy, and what it has forgotten may still matter (recovery.h).
   bool is_recovering = false;
   friend bool operator==(const HardState&, const HardState&) = default;
 };
@@ -44,13 +44,6 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
 };
 constexpr bool IsCommand(EntryKind kind) {
   return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;
-}
-// The cluster version that a node must support to read an entry of this kind.
-constexpr ClusterVersion VersionOf(EntryKind kind) {
-  if (kind == EntryKind::kStrip || kind == EntryKind::kLate) return kClusterVersion6;
-  if (kind == EntryKind::kRetireOrigin) return kClusterVersion4;
-  if (kind == EntryKind::kRestartHistory) return kClusterVersion3;
-  return kind <= EntryKind::kRelease ? kClusterVersion1 : kClusterVersion2;
 }
 
 struct Entry {

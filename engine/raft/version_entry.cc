@@ -34,8 +34,7 @@ Payload VersionPayload(const StepContext& step, ClusterVersion version) {
   const std::uint64_t bits =
       Prf(step.options.seed, NameKey("cluster.id"), static_cast<std::uint64_t>(step.now.wall.ns),
           static_cast<std::uint64_t>(step.now.mono.ns));
-  return Payload(EncodeClusterVersion(
-      version, version >= kClusterVersion4 ? ClusterId(bits | 1U) : ClusterId()));
+  return Payload(EncodeClusterVersion(version, ClusterId(bits | 1U)));
 }
 
 }  // namespace quorate

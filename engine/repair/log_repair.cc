@@ -54,14 +54,7 @@ void CheckPassInvariants(const LogId& log, const auto& pass) {
 
 bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
   const Raft& raft = logs.raft(log);
-  const Raft& system = logs.raft({kSystemGroup});
-  // An entry that is not applied yet may raise the version. A peer's log of one boot shows that it has risen.
-  const bool may_have_version =
-      logs.step().version >= kClusterVersion4 || logs.step().is_version_stale ||
-      system.applied() < system.log().last().index ||
-      std::ranges::any_of(logs.All(), [](const LogId& one) { return one.origin.boot != BootId(); });
-  return log.group != kSystemGroup && raft.configuration().HasVoterBesides(raft.self()) &&
-         may_have_version;
+  return log.group != kSystemGroup && raft.configuration().HasVoterBesides(raft.self());
 }
 
 void LogRepair::VerifyAll(const Logs& logs) {
@@ -195,7 +188,6 @@ void LogRepair::OnHole(const Logs& logs, const LogId& log, Pass& pass) {
                           std::max(step.options.resend, step.options.election_timeout_max));
   pass.read_at = now + hole.pause;
   WakeReader(logs, log, pass);
-  if (step.version < kClusterVersion4) return;  // the catalogue is being replayed
   if (Rewrite(logs, log, pass, logs.Cached(log, pass.next))) {
     SOMETIMES(true, "repair.entry_from_memory");
     return;
@@ -247,7 +239,7 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   Hole& hole = *pass.hole;
   const Raft& raft = logs.raft(log);
   const std::uint64_t number = hole.position.number;
-  if (log.is_raft() && IsUncommitted(raft, hole, logs.step().version)) {
+  if (log.is_raft() && IsUncommitted(raft, hole)) {
     SOMETIMES(true, "repair.uncommitted_entry_discarded");
     logs.Discard(log, number);
     return ContinueAt(pass, number);
@@ -294,7 +286,7 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
 
 // A voter that replies in this leader's term accepts nothing from earlier leaders any more. If a majority of them lacks
 // the entry, no earlier leader has committed it or ever will.
-bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion version) {
+bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole) {
   const Index index(hole.position.number);
   if (!raft.leads() || index <= raft.commit()) return false;
   const auto lacks = [&](NodeId voter) {
@@ -304,16 +296,11 @@ bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion
   };
   if (IsQuorum(raft.configuration(), lacks)) return true;
   // With an even number of voters, half of them are enough. That relies on how leaders commit during a membership change
-  // (Raft::MaybeCommit), which those of release 0.3.0 do differently. So there it is only the alternative to stopping.
-  const auto has_no_copy = [&](NodeId member) {
-    const auto reply = hole.replies.find(member);
-    return reply != hole.replies.end() && reply->second.verdict != RepairVerdict::kInState;
-  };
+  // (Raft::MaybeCommit).
   const auto could_commit = [&](const Configuration& one) {
     return IsQuorum(one, [&](NodeId voter) { return !lacks(voter); });
   };
-  return (version >= kClusterVersion5 || std::ranges::all_of(OtherMembers(raft), has_no_copy)) &&
-         std::ranges::none_of(ConfigurationsFrom(raft, index), could_commit);
+  return std::ranges::none_of(ConfigurationsFrom(raft, index), could_commit);
 }
 
 void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole) {

@@ -91,7 +91,7 @@ class LogRepair {
   bool RecoverFromRows(const Logs& logs, const LogId& log, const Pass& pass);
   void ReadRows(const Logs& logs);
   void Decide(const Logs& logs, const LogId& log, Pass& pass);
-  static bool IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion version);
+  static bool IsUncommitted(const Raft& raft, const Hole& hole);
   static void CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole);
   static void ContinueAt(Pass& pass, std::uint64_t number);
   static void WakeReader(const Logs& logs, const LogId& log, Pass& pass);

@@ -1,7 +1,6 @@
 // engine/repair/message.h — how a node asks its peers for log entries and rows that its own disk has damaged.
 //
 // Model: one request and one reply serve Raft logs and origin logs alike. Neither changes the receiver's term.
-// Needs cluster version 4; for rows, version 5.
 #pragma once
 #include <cstdint>
 #include <vector>
@@ -52,8 +51,7 @@ struct RepairReply {
   friend bool operator==(const RepairReply&, const RepairReply&) = default;
 };
 
-// To the leader of the system group: the sender needs a new origin in place of this one. Only releases 0.3.0
-// to 0.5.0 send it, to repair a fork.
+// No release that can link sends it, and its receiver drops it.
 struct OriginRequest {
   OriginId retired;
   friend bool operator==(const OriginRequest&, const OriginRequest&) = default;

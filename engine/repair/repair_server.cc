@@ -9,7 +9,6 @@ namespace {
 
 constexpr std::uint64_t kWholeLog = std::numeric_limits<std::uint64_t>::max() - 1;
 
-// Release 0.5.0 asks for a place in an ended era's log by an origin's entry with a term. No log has that, so it learns nothing.
 bool HoldsEntry(const Logs& logs, const LogId& log, const LogPosition& wanted) {
   const std::optional<LogBounds> bounds = logs.BoundsOf(log);
   return bounds && bounds->Contains(wanted.number) && logs.PositionOf(log, wanted.number) == wanted;

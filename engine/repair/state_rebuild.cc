@@ -355,8 +355,7 @@ void StateRebuild::SurveyNext(const Logs& logs) {
     return std::pair(one.position.applied.index, VersionVector().MissingOf(one.position.merged));
   });
   round.targets.insert(round.targets.end(), later.begin(), later.end());
-  const bool is_partitioned = round.members.empty() && logs.step().version >= kClusterVersion5;
-  if (round.targets.empty() || is_partitioned || !IsTrusted(logs, raft(logs)))
+  if (round.targets.empty() || round.members.empty() || !IsTrusted(logs, raft(logs)))
     return FailRound(logs);
   round.phase = Phase::kCopy;
   Run(logs, rebuild::Begin{raft(logs).log().start().mode});
@@ -451,7 +450,7 @@ void StateRebuild::SendRequest(const Logs& logs) {
   REQUIRE(round_->request);
   StepContext& step = logs.step();
   Request& request = *round_->request;
-  if (step.version < kClusterVersion5 || step.peers.SessionOf(request.to) == LinkSession() ||
+  if (step.peers.SessionOf(request.to) == LinkSession() ||
       std::cmp_equal(request.attempts, step.options.max_row_request_attempts))
     return OnNoReply(logs);
   INVARIANT(std::cmp_less(request.attempts, step.options.max_row_request_attempts));

@@ -27,11 +27,10 @@ bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete) 
   return is_outside;
 }
 
-bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era) {
+bool MayFetchForSnapshot(const Raft& raft, const Era& era) {
   const Incoming& incoming = *raft.incoming();
   // An older snapshot does not show the fence that this node may have reported.
-  if (step.version >= kClusterVersion6 && incoming.name.entry.index < raft.LeastUsableState())
-    return false;
+  if (incoming.name.entry.index < raft.LeastUsableState()) return false;
   // This node may have reported that it is drained, and the sender may run on an old disk with entries beyond the cut.
   const bool has_same_fence = era.fence().is_fenced() && era.fence().index() == incoming.mode.fence;
   const auto is_in_cut = [&](const OriginAt& at) {
@@ -68,7 +67,7 @@ void OnGossip(ReplicaContext& context, Raft& raft, NodeId from, const EraGossip&
       raft.RefuseWaitingState(context.step);
     return;
   }
-  if (gossip.era >= raft.mode().era || context.step.version < kClusterVersion6) return;
+  if (gossip.era >= raft.mode().era) return;
   // A node without a debt may be an old copy, in any phase of that era.
   if (raft.late().Owes(from, gossip.era) || std::holds_alternative<EraHave>(gossip.message))
     raft.Send(context.step, from, EraGossip{gossip.era, EraEnded{}}, raft.acts_since());

@@ -2,7 +2,7 @@
 //
 // Model: a fenced participant accepts only the entries of the cut, so it can acknowledge no write outside
 //   it. An absentee follows the log as far as its entries allow, and then needs a snapshot. Its state has no fault,
-//   so it raises no alarm. From cluster version 7 on, any node that is not exactly at the cut does the same: its disk is old.
+//   so it raises no alarm. Any node that is not exactly at the cut does the same: its disk is old.
 // Source: docs/internals/mode_switch.md.
 #pragma once
 #include <vector>
@@ -19,7 +19,7 @@ std::vector<OriginEnd> EndsOf(const Era& era);
 // Whether this replica needs a snapshot instead of applying the step that completes the switch.
 bool IsOutsideCut(const Raft& raft, const Era& era, const SwitchStep& complete);
 // Whether this replica may fetch the entries that its incoming snapshot covers. Requires: there is one.
-bool MayFetchForSnapshot(const StepContext& step, const Raft& raft, const Era& era);
+bool MayFetchForSnapshot(const Raft& raft, const Era& era);
 // The same for a member's state that a rebuild takes as its target. `mode`: that of this replica.
 bool MayFetchForRebuild(const ModeState& mode, NodeId self, NodeId owner,
                         const StatePosition& target);

@@ -4,7 +4,7 @@
 
 namespace quorate {
 
-// Below cluster version 7 there are no past boots, and peers would not understand a recovery.
+// A disk without past boots has made no promise that peers count.
 BootHistory::BootHistory(const Recovered& recovered, std::size_t max_boots)
     : past_boots_(recovered.past_boots), is_copy_(recovered.is_copy && !past_boots_.empty()) {
   if (past_boots_.size() > max_boots)
@@ -37,8 +37,7 @@ void BootHistory::EndWaitIfDue(ReplicaContext& context) {
 }
 
 void BootHistory::Store(ReplicaContext& context) {
-  if (counted_from_ || (past_boots_.empty() && context.step.version < kClusterVersion7)) return;
-  counted_from_ = context.step.out.Record(SetPastBoots{past_boots_});
+  if (!counted_from_) counted_from_ = context.step.out.Record(SetPastBoots{past_boots_});
 }
 
 void BootHistory::OnOldDisk(ReplicaContext& context) {

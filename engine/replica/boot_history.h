@@ -1,6 +1,6 @@
 // engine/replica/boot_history.h — the watermarks of this node's past boots, its wait after a start, and its reaction to an old disk.
 //
-// Model: from cluster version 7 on, each boot stores the final watermarks of the boots before it, and the log store then
+// Model: each boot stores the final watermarks of the boots before it, and the log store then
 //   counts its writes (engine/peer/watermark.h). The links compare them with what peers have heard (net/peer/link.h). If the
 //   disk is old, one write starts a recovery in every group (engine/raft/recovery.h) and clears the history. A recovery
 //   covers all that earlier boots have promised, so the same claim of another peer starts no second one. A copy of the files
@@ -27,8 +27,7 @@ class BootHistory {
   MonoTime NextWakeup() const { return is_waiting_ ? wait_ends_at_ : kNever; }
   bool is_waiting() const { return is_waiting_; }
 
-  // Stores the history once the disk or the cluster version calls for it. In each step, from the first on: the boot record
-  // overwrites the previous boot's count.
+  // Stores the history with the boot record, which overwrites the previous boot's count. Later calls do nothing.
   void Store(ReplicaContext& context);
   void OnOldDisk(ReplicaContext& context);
 

@@ -50,15 +50,6 @@ CatalogueApplier::Result CatalogueApplier::ApplyEntries(const Raft& system,
   return {std::move(applied), changed};
 }
 
-void CatalogueApplier::OnOriginRequest(StepContext& step, Raft& system, NodeId from,
-                                       const OriginRequest& request) const {
-  const auto origin = catalogue_.origins().find(request.retired);
-  if (catalogue_.version() < kClusterVersion4 || origin == catalogue_.origins().end() ||
-      origin->second.node != from || catalogue_.IsRetired(request.retired))
-    return step.out.Drop(DropReason::kStaleReply);
-  system.ProposeOwn(step, EntryKind::kRetireOrigin, Payload(EncodeRetiredOrigin(request.retired)));
-}
-
 void CatalogueApplier::NoteApplied(const Raft& system, Index applied) {
   if (applied >= std::min(replay_end_, system.log().last().index)) replay_end_ = Index();
 }

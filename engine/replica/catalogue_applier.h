@@ -25,10 +25,6 @@ class CatalogueApplier {
   // Ends the replay once `applied` reaches the end of the log as it was at boot, or as it is now.
   void NoteApplied(const Raft& system, Index applied);
 
-  // Gives a node of an older release the new origin that its fork repair needs.
-  void OnOriginRequest(StepContext& step, Raft& system, NodeId from,
-                       const OriginRequest& request) const;
-
   bool replays() const { return replay_end_ != Index(); }
   const Catalogue& catalogue() const { return catalogue_; }
   const Payload& bytes() const { return bytes_; }

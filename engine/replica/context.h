@@ -25,14 +25,10 @@ struct ReplicaView {
   BootId boot_id;
 
   NodeId self() const { return identity.node; }
-  ClusterVersion version() const {
-    return VersionInUse(catalogue.version(), options.max_cluster_version);
-  }
   // Whose logs this node appends to; {}: it has no origin yet. During the replay of the catalogue it may be out of date.
   WriterId writer() const {
     const OriginId origin = catalogue.OriginOf(self(), identity.incarnation);
-    const bool has_boot = origin != OriginId() && version() >= kClusterVersion7;
-    return {origin, has_boot ? boot_id : BootId()};
+    return {origin, origin == OriginId() ? BootId() : boot_id};
   }
 };
 

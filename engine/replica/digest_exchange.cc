@@ -84,7 +84,7 @@ bool DigestExchange::AskMembers(StepContext& context, Raft& raft) {
 }
 
 void DigestExchange::Finish(const StepContext& context) {
-  if (enabled_ && report_at_ == kNever && !unsettled_.empty())
+  if (report_at_ == kNever && !unsettled_.empty())
     report_at_ = context.now.mono + context.options.election_timeout_max;
 }
 
@@ -102,7 +102,7 @@ DigestExchange::Group* DigestExchange::Find(const Raft& raft) {
   const auto group = groups_.find(raft.group());
   const bool is_being_replaced =
       raft.incoming() && raft.incoming()->phase == InstallPhase::kSwitching;
-  const bool takes_part = enabled_ && raft.configuration().IsMember(raft.self());
+  const bool takes_part = raft.configuration().IsMember(raft.self());
   return group == groups_.end() || is_being_replaced || !takes_part ? nullptr : &group->second;
 }
 

@@ -5,8 +5,7 @@
 //   Under load replicas are rarely at the same index, so each also reports at every checkpoint (`digest_checkpoint_every`).
 //   A namespace whose members all agree costs no message and no timer until it applies an entry or a member restarts.
 //   A replica that is outvoted (digest_tally.h) discards its state, and Raft replaces it with a snapshot.
-// Invariants: nothing is stored or written to a log, so a restart starts the comparison again. Nothing is sent or judged before
-//   `Enable`.
+// Invariants: nothing is stored or written to a log, so a restart starts the comparison again.
 // Time: the interval is `Options::election_timeout_max`. Errors: a report that cannot be used is a counted drop.
 // Source: docs/internals/repair.md.
 #pragma once
@@ -20,9 +19,6 @@ namespace quorate {
 
 class DigestExchange {
  public:
-  // All members understand `DigestReport` from now on.
-  void Enable() { enabled_ = true; }
-
   // The state machine has this digest at `raft.applied()`: at boot, and after a snapshot has replaced the state.
   void OnStateOpened(const Options& options, const Raft& raft, Digest digest);
   // The same after entries were applied.
@@ -51,7 +47,6 @@ class DigestExchange {
   // true: all members agree at the applied index.
   bool AskMembers(StepContext& context, Raft& raft);
 
-  bool enabled_ = false;
   std::map<GroupId, Group> groups_;  // those with a state
   std::set<GroupId> unsettled_;      // not every member is known to agree at the applied index
   MonoTime report_at_ = kNever;

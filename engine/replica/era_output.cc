@@ -85,8 +85,7 @@ void EmitEraReads(ReplicaContext& context, const EraSlot& slot, EraOut& out) {
     step.last_port_request = Next(step.last_port_request);
     RunQuery run{.id = step.last_port_request, .group = group, .after_applied = {}, .items = {}};
     run.date_ms = query.date_ms;
-    if (context.time_floor.IsEnabled(context.step.version) &&
-        IsOver(step.expiries.NextOf(group), query.date_ms))
+    if (IsOver(step.expiries.NextOf(group), query.date_ms))
       context.time_floor.Cover(query.date_ms, step);
     run.items.push_back({query.request, std::move(query.query)});
     step.out.Emit(std::move(run));

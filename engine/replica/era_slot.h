@@ -1,6 +1,5 @@
 // engine/replica/era_slot.h — one eventual era of one namespace, with the members that this node assumes for it.
 #pragma once
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <tuple>
@@ -8,7 +7,6 @@
 #include <vector>
 
 #include "engine/eventual/era.h"
-#include "engine/version.h"
 
 namespace quorate {
 
@@ -29,13 +27,5 @@ struct EraSlot {
 
   EraKey key() const { return {group, era.era()}; }
 };
-
-// Whether the era follows the rules of cluster version 7. A node whose catalogue lags may already hold entries of that version.
-inline bool HasLogPerBoot(ClusterVersion version, const Era& era) {
-  const VersionVector& have = era.logs().have();
-  const auto has_boot = [](const OriginAt& at) { return at.origin.boot != BootId(); };
-  return version >= kClusterVersion7 || have.seal() != Index() ||
-         std::ranges::any_of(have.origins(), has_boot);
-}
 
 }  // namespace quorate

@@ -116,11 +116,8 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .date_lag = step.clock.lag(),
           .out = out,
           .takes_deletes = takes_entries,
-          .relays_progress = step.version >= kClusterVersion6,
           .own = own_,
-          .sends_tips = step.version >= kClusterVersion4,
           .awaits_state = raft.needs_state() || raft.incoming().has_value(),
-          .has_log_per_boot = HasLogPerBoot(step.version, slot.era),
           .leads = raft.leads(),
           .may_have_forgotten = raft.recovery().may_have_forgotten(),
           .has_stale_voters = MayHaveStaleVoters(raft, slot)};
@@ -179,10 +176,7 @@ void EraTable::SetPeers(ReplicaContext& context, EraSlot& slot, const NodeSet& m
 void EraTable::FollowOrigins(const ReplicaContext& context) {
   const Catalogue& catalogue = context.catalogue;
   const bool is_known = !context.groups.at(kSystemGroup).replays();
-  if (known_origins_ == catalogue.origins().size() && known_version_ == catalogue.version() &&
-      own_.has_value() == is_known)
-    return;
-  known_version_ = catalogue.version();
+  if (known_origins_ == catalogue.origins().size() && own_.has_value() == is_known) return;
   known_origins_ = catalogue.origins().size();
   own_.reset();
   if (is_known) own_ = context.view().writer();
@@ -258,7 +252,7 @@ void EraTable::OnWasteFound(ReplicaContext& context, const WasteFound& in) {
   Raft& raft = context.groups.at(in.group);
   if (raft.configuration_index() > raft.applied()) return;
   collect.end = in.end;
-  collect.stores_horizon = context.step.version >= kClusterVersion6;
+  collect.stores_horizon = true;
   raft.ProposeOwn(context.step, EntryKind::kCollect, Payload(Encode(collect)));
   context.groups.Touch(in.group);
 }

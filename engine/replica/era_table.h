@@ -77,7 +77,6 @@ class EraTable {
   std::map<EraKey, EraSlot> slots_;
   std::vector<EraKey> touched_;
   std::size_t known_origins_ = 0;
-  ClusterVersion known_version_;
   std::optional<WriterId> own_;  // EraContext::own
   MonoTime wakeup_ = kNever;     // no era's timer is due before
   Pacer<EraKey> timers_;

@@ -70,7 +70,7 @@ MonoTime ExpiryDriver::DriveGroup(ReplicaContext& context, GroupId group) const 
   if (left > Duration()) return now + std::min(left, kExpiryRecheck);
   // An unverified time may be far ahead, and an expiry cannot be undone.
   if (!step.clock.verified()) return now + kExpiryRecheck;
-  const Expire expire{MillisOf(date), step.version >= kClusterVersion7 && raft->late().is_open()};
+  const Expire expire{MillisOf(date), raft->late().is_open()};
   raft->ProposeOwn(step, EntryKind::kExpire, Payload(Encode(expire)));
   return now + kExpiryRecheck;
 }

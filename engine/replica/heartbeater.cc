@@ -158,14 +158,13 @@ void Heartbeater::SendHeartbeats(ReplicaContext& context) {
       if (peer == nullptr) continue;
       const Index known = std::min(raft.commit(), peer->match);
       const std::optional<Term> term = raft.log().TermAt(known);
-      heartbeat.items.push_back(
-          {.group = group,
-           .term = raft.term(),
-           .counter = raft.leadership()->last_counter,
-           .commit = term ? EntryId{known, *term} : EntryId{},
-           .sleeps = raft.asleep(),
-           .lacks_space = step.version >= kClusterVersion3 && raft.QuorumLacksSpace(step),
-           .ends_recovery = term && raft.HasRecovered(*peer)});
+      heartbeat.items.push_back({.group = group,
+                                 .term = raft.term(),
+                                 .counter = raft.leadership()->last_counter,
+                                 .commit = term ? EntryId{known, *term} : EntryId{},
+                                 .sleeps = raft.asleep(),
+                                 .lacks_space = raft.QuorumLacksSpace(step),
+                                 .ends_recovery = term && raft.HasRecovered(*peer)});
     }
     heartbeat.asleep = sleepers_.FollowedBy(link.node).digest;
     if (heartbeat.items.empty() && (!all || heartbeat.asleep == 0)) continue;

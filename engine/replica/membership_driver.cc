@@ -125,8 +125,7 @@ bool PlanEventualStep(const ReplicaContext& context, const Raft& raft,
   if (leaves == now.incoming.end())
     leaves = std::find_if_not(now.incoming.begin(), now.incoming.end(), is_wanted);
   if (joins != now.learners.end()) {
-    // It can hold the era's writes while the snapshot is still in flight. As a voter without the log it could block the commit
-    // that a restarted leader waits for before it sends a snapshot (Raft::LacksAnEra), below cluster version 6.
+    // It can hold the era's writes while the snapshot is still in flight. As a voter without the log it could hold up commits.
     const Progress* peer = raft.progress(*joins);
     if (peer != nullptr && peer->match < raft.configuration_index()) return false;
     change.changes.push_back({ChangeKind::kAddVoter, *joins});

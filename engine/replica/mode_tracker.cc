@@ -298,7 +298,7 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
   const VersionVector& merged = incoming.name.merged;
   const SnapshotFit fit = slot->era.logs().FitOf(merged);
   if (fit == SnapshotFit::kNotYet) {
-    if (!absence::MayFetchForSnapshot(context.step, *raft, slot->era) ||
+    if (!absence::MayFetchForSnapshot(*raft, slot->era) ||
         HasSealedSince(slot->era, incoming.from, merged))
       return raft->RefuseWaitingState(context.step);
     if (slot->era.state().wanted() == merged) return;

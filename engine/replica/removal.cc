@@ -8,9 +8,7 @@ namespace quorate {
 
 bool Removal::IsFinal(const ReplicaContext& context, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
-  if (context.step.version < kClusterVersion4 || catalogue.members().empty() ||
-      catalogue.members().contains(node))
-    return false;
+  if (catalogue.members().empty() || catalogue.members().contains(node)) return false;
   // A node leaves the system group last, and can be added again until then.
   const Raft& system = context.groups.at(kSystemGroup);
   return catalogue.OriginOf(node, kFirstIncarnation) != OriginId() &&

@@ -32,7 +32,7 @@ void StripDriver::Check(ReplicaContext& context, const EraTable& eras, GroupId g
 MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, GroupId group) {
   StepContext& step = context.step;
   const std::uint64_t next_ms = step.expiries.NextOf(group);
-  if (next_ms == 0 || step.options.max_cluster_version < kClusterVersion6) return kNever;
+  if (next_ms == 0) return kNever;
   const EraSlot* const slot = eras.Current(context.groups, group);
   const Raft* const raft = context.groups.Find(group);
   if (slot == nullptr || !raft->leads() || raft->state_fault() != StateFault::kNone) return kNever;
@@ -41,7 +41,7 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   const MonoTime now = step.now.mono;
   const MonoTime later = now + kStripEvery;
   // An unverified time may be far ahead, and a value cannot be brought back.
-  if (step.version < kClusterVersion6 || !step.clock.verified()) return later;
+  if (!step.clock.verified()) return later;
   const std::uint64_t upto_ms =
       MillisOf(WallTime{step.clock.DateAt(step.now).ns - step.options.era.clock.bound.ns});
   if (!IsOver(next_ms, upto_ms)) return later;
@@ -74,9 +74,7 @@ bool StripDriver::OnAnswered(ReplicaContext& context, const EraTable& eras,
   Payload entry = answered.answers.front().reply;
   std::optional<Strip> strip = DecodeStrip(entry.bytes());
   const EraSlot* const slot = eras.Current(context.groups, answered.group);
-  const ClusterVersion version = context.step.version;
-  if (strip &&
-      (slot == nullptr ? version >= kClusterVersion7 : HasLogPerBoot(version, slot->era))) {
+  if (strip) {
     strip->may_delete = slot != nullptr && !HasUnnamedEntries(slot->era.core());
     entry = Payload(Encode(*strip));
   }

@@ -131,8 +131,8 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
   NodeSet missing = progress.NotDrainedTo(next.step.upto);
   for (const NodeId node : mode.absent) Remove(missing, node);
   if (missing.empty()) {
-    next.step.stores_cut = HasLogPerBoot(view.version(), era);
-    if (next.step.stores_cut || !mode.absent.empty()) next.step.ends = absence::EndsOf(era);
+    next.step.stores_cut = true;
+    next.step.ends = absence::EndsOf(era);
     next.step.rows = era.state().rows().value_or(Digest());
     next.Block(GivenUp::kDiffers, DivergedAtCut(era.core(), raft.rows_of()));
     AddSwitchTime(view, now, next);
@@ -279,7 +279,7 @@ std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, cons
   // Until then, an earlier leader may have committed later steps.
   if (raft->applied() < raft->leadership()->barrier) return std::nullopt;
   SwitchOutlook outlook{.now = raft->mode()};
-  if (view.version() >= kClusterVersion6) AddMembersAndDebts(view, now, *raft, outlook);
+  AddMembersAndDebts(view, now, *raft, outlook);
   if (outlook.now.phase == Phase::kSteady && !raft->MaySwitchMode())
     outlook.blockers.push_back({GivenUp::kMembersChange, NodeId()});
   if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry

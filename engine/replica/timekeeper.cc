@@ -37,8 +37,7 @@ void Timekeeper::OnNotice(ReplicaContext& context, NodeId from, const ClockNotic
 ClockNotice Timekeeper::NoticeFor(const ReplicaContext& context, NodeId to) const {
   const StepContext& step = context.step;
   ClockNotice notice = clock_.NoticeAt(step.now);
-  if (context.step.version >= kClusterVersion6)
-    notice.timing = delays_.TimingFor(to, step.peers.SessionOf(to), step.now.mono);
+  notice.timing = delays_.TimingFor(to, step.peers.SessionOf(to), step.now.mono);
   return notice;
 }
 
@@ -55,7 +54,7 @@ void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
   send(NoticeFor(context, to));
   if (context.catalogue.version() < step.options.max_cluster_version)
     send(VersionNotice{step.options.max_cluster_version});
-  if (context.step.version >= kClusterVersion4) send(step.disk);
+  send(step.disk);
 }
 
 bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {
@@ -74,7 +73,7 @@ bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {
 }
 
 void Timekeeper::RefreshFloor(ReplicaContext& context) {
-  if (clock_.verified() && floor_.IsEnabled(context.step.version)) floor_.Refresh(context.step);
+  if (clock_.verified()) floor_.Refresh(context.step);
 }
 
 MonoTime Timekeeper::NextWakeup(const GroupSet& groups) const {

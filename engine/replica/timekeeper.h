@@ -1,7 +1,7 @@
 // engine/replica/timekeeper.h — keeps the node's cluster clock in step with its peers, its disk and the catalogue.
 //
 // Model: once a second the node sends every peer a notice of its clock (engine/time/cluster_clock.h). A notice of the
-//   highest cluster version that it supports follows, until the cluster has reached that version. From version 4 on, so
+//   highest cluster version that it supports follows, until the cluster has reached that version. So
 //   does a notice of its disk.
 // Invariants: nothing is sent until the catalogue is replayed, because it holds the calendar offset and the version.
 #pragma once

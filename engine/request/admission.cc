@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command_view.h"
 #include "engine/late/entry.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
@@ -17,18 +16,10 @@ namespace {
 constexpr std::size_t kEnvelopeSlackBytes = 1024;
 
 bool SetsExpiry(const ClientRequest& request) {
-  CommandView command;
-  if (request.kind != RequestKind::kWrite || !DecodeCommandView(request.payload.bytes(), command))
-    return false;
-  if (command.tag == CommandTag::kTransactions) {
-    TxnBatch batch;
-    return DecodeTxnBatch(command.value, batch) &&
-           std::any_of(batch.txns.begin(), batch.txns.end(),
-                       [](const Txn& txn) { return Summarize(txn).sets_expiry; });
-  }
-  return command.expiry_ms != 0 ||
-         std::any_of(command.writes.begin(), command.writes.end(),
-                     [](const WriteView& write) { return write.expiry_ms != 0; });
+  TxnBatch batch;
+  return request.kind == RequestKind::kWrite &&
+         DecodeTxnBatch(TxnBatchOf(request.payload.bytes()).value_or(""), batch) &&
+         std::ranges::any_of(batch.txns, [](const Txn& txn) { return Summarize(txn).sets_expiry; });
 }
 
 std::size_t MaxPayloadBytes(const ClientRequest& request, const KvLimits& limits) {
@@ -84,16 +75,13 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
   if (request.group == kEveryGroup) return Refusal::kMalformed;
   if (request.payload.size() > MaxPayloadBytes(request, options.kv)) return Refusal::kTooBig;
   if (MisusesFallback(request)) return Refusal::kMalformed;
-  if (request.kind == RequestKind::kSwitchMode) {
-    const std::optional<SwitchMode> wanted = DecodeSwitchMode(request.payload.bytes());
-    if (!wanted) return Refusal::kMalformed;
-    if (wanted->needs_version6() && context.step.version < kClusterVersion6)
-      return Refusal::kBehind;
-  }
+  if (request.kind == RequestKind::kWrite && !TxnBatchOf(request.payload.bytes()))
+    return Refusal::kMalformed;
+  if (request.kind == RequestKind::kSwitchMode && !DecodeSwitchMode(request.payload.bytes()))
+    return Refusal::kMalformed;
   if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))
     return Refusal::kMalformed;
-  if (request.kind == RequestKind::kLate &&
-      (context.step.version < kClusterVersion6 || !DecodeLateEntry(request.payload.bytes())))
+  if (request.kind == RequestKind::kLate && !DecodeLateEntry(request.payload.bytes()))
     return Refusal::kMalformed;
   if (request.kind == RequestKind::kCatalogue && PutsQuorumAtRisk(context, request)) {
     SOMETIMES(true, "members.refused_for_quorum");

@@ -36,7 +36,7 @@ void ConflictPoll::OnClientRequest(ReplicaContext& context, const ClientRequest&
   const ConflictsRequest message{request.id, request.payload};
   for (const NodeId member : raft->configuration().Members()) {
     poll.report.missing.push_back(member);
-    if (step.version < kClusterVersion6 || step.peers.SessionOf(member) == LinkSession()) continue;
+    if (step.peers.SessionOf(member) == LinkSession()) continue;
     Insert(poll.awaited, member);
     raft->Send(step, member, message);
   }

@@ -1,7 +1,6 @@
 // engine/request/conflict_poll.h — lists a namespace's conflicts by asking all of its members.
 //
-// Model: it needs no leader. The report names the members that have no link, refuse, or do not reply in time. Below cluster
-//   version 6 only this node is asked.
+// Model: it needs no leader. The report names the members that have no link, refuse, or do not reply in time.
 // Errors: a request beyond the limit is refused as busy.
 #pragma once
 #include <map>

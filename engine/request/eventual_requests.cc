@@ -6,10 +6,27 @@
 #include "engine/eventual/era_members.h"
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
-#include "engine/kv/v1/execute.h"
+#include "engine/kv/txn.h"
 
 namespace quorate {
 namespace {
+
+// Whether an eventual namespace takes a batch, and whether it then refreshes an expiry time.
+enum class Mergeable : std::uint8_t { kNo, kYes, kWithRefresh };
+
+Mergeable MergeableAs(std::string_view command) {
+  TxnBatch batch;
+  if (!DecodeTxnBatch(TxnBatchOf(command).value_or(""), batch)) return Mergeable::kNo;
+  Mergeable mergeable = Mergeable::kNo;
+  for (const Txn& txn : batch.txns) {
+    const TxnSummary summary = Summarize(txn);
+    if (summary.only_gets) continue;
+    if (!summary.is_mergeable) return Mergeable::kNo;
+    mergeable =
+        std::max(mergeable, summary.refreshes > 0 ? Mergeable::kWithRefresh : Mergeable::kYes);
+  }
+  return mergeable;
+}
 
 std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSlot& slot,
                                       const ClientRequest& request, Mergeable& mergeable) {
@@ -36,14 +53,8 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
       break;
   }
   if (request.copies == Copies()) return Refusal::kMalformed;
-  CommandView command;
-  if (!DecodeCommandView(request.payload.bytes(), command)) return Refusal::kMalformed;
-  mergeable = MergeableAs(command);
+  mergeable = MergeableAs(request.payload.bytes());
   if (mergeable == Mergeable::kNo) return Refusal::kWrongMode;
-  if (mergeable == Mergeable::kWithRefresh && context.step.version < kClusterVersion3)
-    return Refusal::kWrongMode;
-  if (command.tag == CommandTag::kBatch && command.writes.empty()) return Refusal::kMalformed;
-  if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
   if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
     return Refusal::kNoSpace;
   if (context.view().writer() == WriterId()) return Refusal::kNoReplica;  // it has no origin yet
@@ -71,7 +82,7 @@ void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraConte
   // A report from before its sender knew of a later boot may lack entries that the former boot has sent since.
   const Digest known = era.reports().DigestOfWriters(era.logs().own());
   const auto is_stale = [&](const PeerReport& peer) { return peer.last.writers != known; };
-  if (context.has_log_per_boot && std::ranges::any_of(era.reports().peers(), is_stale)) return;
+  if (std::ranges::any_of(era.reports().peers(), is_stale)) return;
   if (!AreClosedLogsFinal(context, era.core(), writers)) return;
   VersionVector remaining(seen.seal() == Index() ? nullptr : have.sealed());
   for (const OriginAt& at : seen.origins())

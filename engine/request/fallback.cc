@@ -14,7 +14,7 @@
 namespace quorate {
 namespace {
 
-// Compactions keep the logs below it. Without them, below cluster version 7, it is their limit.
+// Compactions keep the logs below it.
 constexpr std::uint64_t kMaxLogFactor = 6;
 
 // A follower that may not campaign never forgets its leader.

@@ -90,7 +90,7 @@ void FallbackLog::Append(ReplicaContext& context, const Payload& writes) {
 
 void FallbackLog::Compact(ReplicaContext& context, std::size_t written, std::size_t slack) {
   const LateLog* const own = context.late.Find(id_);
-  if (own == nullptr || own->pending() == 0 || id_.origin.boot == BootId()) return;
+  if (own == nullptr || own->pending() == 0) return;
   if (!compaction_) {
     const std::size_t live = overlay_.bytes() - overlay_.expired_bytes();
     if (Pending(context.late).bytes + 4 * overlay_.expired_bytes() <= 2 * live + slack) return;

@@ -2,7 +2,7 @@
 //
 // Model: each boot appends to a log of its own, and reads the undecided entries of earlier boots back into the overlay.
 //   Once most of the logs is overwritten or expired, they are *compacted*: each new write also repeats some of the overlay's
-//   oldest ones. When all are repeated and durable, the entries before them are deleted. That needs cluster version 7.
+//   oldest ones. When all are repeated and durable, the entries before them are deleted.
 // Invariants: timestamps ascend over all logs, and exceed those of the node's decided writes.
 // Limits: the logs hold at most about four times the bytes of the overlay, plus the slack.
 #pragma once

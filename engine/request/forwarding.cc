@@ -6,8 +6,6 @@
 #include <set>
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
-#include "engine/kv/v1/command.h"
-#include "engine/kv/v1/command_view.h"
 #include "engine/request/admission.h"
 
 namespace quorate {
@@ -169,13 +167,7 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   }
   if (admission::IsMisestimated(context.step, pending)) return refuse(Refusal::kClockSkewed);
   pending.estimate.reset();
-  if (mode.mode != Mode::kEventual || admission::NeedsLeader(pending.request)) {
-    const bool logs_transactions =
-        pending.request.kind == RequestKind::kWrite && TxnBatchOf(pending.request.payload.bytes());
-    if (logs_transactions && context.step.version < kClusterVersion3)
-      return refuse(Refusal::kMalformed);
-    return true;
-  }
+  if (mode.mode != Mode::kEventual || admission::NeedsLeader(pending.request)) return true;
   context.step.out.events.eventual.push_back({pending.request, pending.deadline});
   Remove(pending);
   return false;

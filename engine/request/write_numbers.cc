@@ -5,7 +5,6 @@
 
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command_view.h"
 #include "engine/request/fallback_log.h"
 
 namespace quorate {
@@ -22,19 +21,16 @@ std::optional<Submitter> SubmitterOf(const ReplicaContext& context, const Raft& 
                                      const ClientRequest& request) {
   if (!raft.late().fallback.is_allowed || request.session != SessionId()) return std::nullopt;
   const WriterId writer = context.view().writer();
-  if (writer.boot == BootId()) return std::nullopt;
+  if (writer == WriterId()) return std::nullopt;
   return Submitter{writer.origin, LastFallbackStamp(context.view(), raft)};
 }
 
 void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId session,
              SessionSeq seq) {
   const Raft& raft = context.groups.at(pending.request.group);
-  std::optional<SizeLimits> sizes;
-  if (context.step.version >= kClusterVersion2) sizes = context.step.options.kv.sizes();
-  if (TxnBatchOf(pending.request.payload.bytes())) sizes = context.step.options.kv.txn_sizes();
-  if (sizes && context.step.version >= kClusterVersion4 && NeedsLargeRanges(pending.request))
-    sizes->max_batch_operations *= history::kRangeKeysFactor;
-  pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
+  SizeLimits sizes = context.step.options.kv.txn_sizes();
+  if (NeedsLargeRanges(pending.request)) sizes.max_batch_operations *= history::kRangeKeysFactor;
+  pending.kind = EntryKind::kSizedCommand;
   pending.payload = pending.request.payload.WithPrefix(
       EncodeEnvelope(session, seq, {}, raft.mode().era, raft.commit(), sizes,
                      SubmitterOf(context, raft, pending.request)));
@@ -92,7 +88,7 @@ bool WriteNumbers::TakeNonce(const ReplicaContext& context, PendingRequest& pend
                     .incarnation = context.identity.incarnation,
                     .boot = context.boot,
                     .seq = pending.number};
-  const bool is_tagged = IsOwn(pending.request.id) && context.step.version >= kClusterVersion3;
+  const bool is_tagged = IsOwn(pending.request.id);
   pending.payload = Payload(
       EncodeNonce(nonce, is_tagged ? kImplicitSessionTag : pending.request.payload.bytes()));
   pending.stage = RequestStage::kReady;

@@ -42,7 +42,7 @@ inline std::int64_t LastRevisionIssued(std::int64_t last, std::int64_t time) {
   return time > last ? time : last + kRecoveryJump;
 }
 
-// The payload of EntryKind::kRestartHistory from cluster version 4 on: a `RevisionTime`. An empty one stands for 0.
+// The payload of EntryKind::kRestartHistory: a `RevisionTime`. An empty one stands for 0.
 // From version 8 on, a byte follows, and the entry also changes the origin of strong versions (`OriginAfterRestore`).
 inline std::string EncodeRestartTime(std::int64_t time, bool renews_versions = false) {
   std::string out;
@@ -69,7 +69,6 @@ struct Span {
   friend bool operator==(const Span&, const Span&) = default;
 };
 
-// From cluster version 5 on.
 struct Spans {
   std::int64_t from = 0;           // the changes before this revision are stored singly; 0: all are
   std::uint64_t single_bytes = 0;  // what those still count towards `State::bytes`

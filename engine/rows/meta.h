@@ -21,7 +21,7 @@ namespace quorate {
 
 inline constexpr std::string_view kMetaKey = "state";  // in Table::kMeta
 
-// How far the log of the current eventual era has removed rows. Empty below cluster version 6.
+// How far the log of the current eventual era has removed rows. Old entries leave it empty.
 struct EraCleanup {
   std::uint64_t horizon = 0;  // the latest timestamp of a Collect entry
   std::string stripped = {};  // a key of Table::kExpiry: the rows before it have lost their values

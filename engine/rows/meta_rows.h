@@ -3,7 +3,7 @@
 // Model: the meta row is rewritten with every batch. The sealed logs (eventual/vector.h) and the cursors of late writes
 //   (late/cursor_table.h) can be large and rarely change, so they have a second row, which the meta row names by its digest.
 //   `DecodeMeta` alone gives a `KvMeta` without these tables.
-// Stored: do not change the layout; the second row needs cluster version 7.
+// Stored: do not change the layout.
 #pragma once
 #include <optional>
 #include <string>

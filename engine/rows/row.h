@@ -27,7 +27,6 @@ inline constexpr std::uint32_t kRowReplaces =
 inline constexpr std::uint32_t kRowRevisions = 4;  // `RowRevisions` stand before the value
 inline constexpr std::uint32_t kRowRefreshed =
     8;  // so does the version of the refresh that set its expiry time
-// These need cluster version 6.
 inline constexpr std::uint32_t kRowSeen = 16;  // it lists the writes that it has seen
 inline constexpr std::uint32_t kRowStub = 32;  // with kRowTombstone: an expired value, not a delete
 inline constexpr std::uint32_t kRowLate = 64;  // it keeps the rank of a late write

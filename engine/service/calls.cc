@@ -23,17 +23,7 @@ ClientRequest PolicyRequest(const ChangeFallback& change, const LateState& known
       EncodeLateEntry(SetFallback{{change.is_allowed, after_ms}, known.fallback_change}));
 }
 
-bool ConcernsLateWrites(const Request& request) {
-  if (const auto* const wanted = std::get_if<SwitchNamespace>(&request))
-    return !wanted->absent.empty();
-  return std::holds_alternative<ChangeFallback>(request) ||
-         std::holds_alternative<ClearLateWrites>(request) ||
-         std::holds_alternative<StartFallback>(request);
-}
-
 Planned PlanCall(const Context& context, const Scope& scope, const Request& request) {
-  if (ConcernsLateWrites(request) && context.replica().cluster_version() < kClusterVersion6)
-    return NotApplied(Refusal::kNone, Failure::kNeedsVersion6);
   if (const auto* const change = std::get_if<ChangeFallback>(&request)) {
     const Raft* const raft = context.replica().group(change->group);
     return PolicyRequest(*change, raft == nullptr ? LateState() : raft->late());
@@ -147,9 +137,7 @@ void Calls::OnInspected(const Context& context, Ticket ticket, Call call, const 
     result.body = SwitchReply{SwitchStatus::kSwitched, now};
     return context.Finish(ticket, std::move(result));
   }
-  // Below version 6 there is nothing to force, and no encoding for it.
-  const SwitchMode order{wanted->mode, epoch, wanted->absent,
-                         wanted->force && context.replica().cluster_version() >= kClusterVersion6};
+  const SwitchMode order{wanted->mode, epoch, wanted->absent, wanted->force};
   if (const std::optional<SwitchStatus> refused = WhyRefused(order, seen.outlook)) {
     result.body = SwitchReply{*refused, now};
     return context.Finish(ticket, std::move(result));

@@ -381,8 +381,7 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
                      .bytes = EncodedSize(*execute.txn),
                      .expected_bytes = values * value_bytes,
                      .request_id = execute.request_id,
-                     .is_alone = execute.request_id || execute.at_least,
-                     .is_only_puts = slot.summary.is_blind && IsOnlyPuts(*execute.txn)};
+                     .is_alone = execute.request_id || execute.at_least};
   const bool extends_batch = batching_in_ == options &&
                              parts.writes.JoinsOpenBatch(context, options, write, slot.footprint);
   if (!extends_batch) LockStarted();

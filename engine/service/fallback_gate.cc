@@ -6,12 +6,11 @@
 namespace quorate::service {
 namespace {
 
-bool MayUseFallback(const Replica& replica, const Execute& execute) {
+bool MayUseFallback(const Execute& execute) {
   return (execute.consistency == Consistency::kDefault ||
           execute.consistency == Consistency::kLocal) &&
          execute.max_lag == Duration() && execute.copies == kOneCopy && !execute.request_id &&
-         IsPlain(*execute.txn) &&
-         (replica.cluster_version() >= kClusterVersion7 || Summarize(*execute.txn).refreshes == 0);
+         IsPlain(*execute.txn);
 }
 
 // A range or a procedure can use any key.
@@ -52,7 +51,7 @@ KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request&
   switch (scope.required_mode ? FallbackPhase::kOff
                               : replica.fallback().StatusOf(scope.group).phase) {
     case FallbackPhase::kActive:
-      if (may_fall_back && execute != nullptr && MayUseFallback(replica, *execute))
+      if (may_fall_back && execute != nullptr && MayUseFallback(*execute))
         return {KeyPath::Kind::kFallback};
       return {KeyPath::Kind::kRefused, Refusal::kNeedsQuorum};
     case FallbackPhase::kDraining:

@@ -171,7 +171,7 @@ void HistoryKeeper::Send(const Context& context, const StateMachine& machine, Ke
   history::Steps steps = kept.leases.TakeDue(context, machine, context.limits.max_batch_txns);
   const history::State& state = *machine.history();
   const std::uint64_t trimmed_at_once = kTrimPages * context.options.kv.max_range_rows;
-  if (!state.spans.is_on() && context.replica().cluster_version() >= kClusterVersion5) {
+  if (!state.spans.is_on()) {
     history::StartSpans start{trimmed_at_once};
     // Several changes must fit into a page.
     start.max_inline_bytes =

@@ -54,14 +54,6 @@ class HostView final : public NodeView {
 
   std::uint64_t cluster_name_digest() const override { return replica_.identity().cluster; }
   ClusterVersion cluster_version() const override { return replica_.cluster_version(); }
-  bool HasMemberBelow(ClusterVersion version) const override {
-    const Raft* const system = replica_.group(kSystemGroup);
-    const auto is_below = [&](NodeId member) {
-      return replica_.VersionSupportedBy(member) < version;
-    };
-    return system != nullptr && !system->replays() &&
-           std::ranges::any_of(system->configuration().Members(), is_below);
-  }
   bool IsLinkedWith(NodeId peer) const override { return replica_.IsLinkedWith(peer); }
   NodeSet UnavailableMembers() const override { return replica_.UnavailableMembers(now_.mono); }
   std::optional<MembershipStatus> Membership() const override {

@@ -18,10 +18,6 @@ ReplyStatus StatusOfTxn(const Result& result) {
   return result.is_done() ? std::get<TxnResult>(result.body).status : ReplyStatus::kMalformed;
 }
 
-bool LacksProcedures(const Context& context) {
-  return context.replica().cluster_version() < kClusterVersion3;
-}
-
 Duration PollInterval(const Context& context) { return context.options.heartbeat / 4; }
 
 std::uint64_t HoldMs(Duration hold) {
@@ -73,12 +69,7 @@ void ProcedureQueue::Advance(const Context& context, const Outlets& outlets) {
 }
 
 void ProcedureQueue::RefuseLate(const Context& context) {
-  const Options& options = context.options;
-  // A new cluster reaches its version within moments.
-  const bool needs_upgrade = LacksProcedures(context);
-  const Duration timeout = needs_upgrade
-                               ? std::min(options.election_timeout_max * 2, options.request_timeout)
-                               : options.request_timeout;
+  const Duration timeout = context.options.request_timeout;
   timeout_at_ = kNever;
   lanes_.PopWhile([&](const PendingProcedure& one) {
     if (context.now.mono < one.since + timeout) {
@@ -87,8 +78,7 @@ void ProcedureQueue::RefuseLate(const Context& context) {
     }
     const Failure failure =
         one.conflicts > 0 && !one.is_reader ? Failure::kContention : Failure::kNone;
-    context.Finish(one.ticket,
-                   NotApplied(Refusal::kTimeout, needs_upgrade ? Failure::kNeedsUpgrade : failure));
+    context.Finish(one.ticket, NotApplied(Refusal::kTimeout, failure));
     return true;
   });
 }
@@ -138,7 +128,7 @@ std::shared_ptr<Round> ProcedureQueue::StartRound(const Context& context, const 
 
 std::optional<MonoTime> ProcedureQueue::WaitsUntil(const Context& context,
                                                    PendingProcedure& pending) const {
-  if (LacksProcedures(context) || (pending.needs_clock && !context.replica().clock().verified()))
+  if (pending.needs_clock && !context.replica().clock().verified())
     return context.now.mono + PollInterval(context);
   if (!pending.footprint.writes) return std::nullopt;
   const std::optional<MonoTime> until =

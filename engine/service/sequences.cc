@@ -47,9 +47,8 @@ Result WithoutResult(Result result, bool writes) {
 Sequence::Sequence(const Context& context, const Scope& scope, std::size_t reply_space,
                    std::size_t value_bytes)
     : scope_(scope),
-      path_(PathOf(context, {scope}, true)),
-      may_read_(path_ == WritePath::kEventual ||
-                (path_ == WritePath::kLog && MayReadInLog(context, scope))),
+      path_(PathOf(context, {scope})),
+      may_read_(path_ == WritePath::kEventual || MayReadInLog(context, scope)),
       max_reply_bytes_(
           std::max<std::size_t>(std::min(reply_space, context.options.kv.max_range_bytes / 4), 1)),
       value_bytes_(value_bytes),

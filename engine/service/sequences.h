@@ -5,7 +5,7 @@
 //   connection is in flight meanwhile. The batch stops once it has returned as much as the connection can buffer; the
 //   rest starts again. If it is refused, its transactions start again separately, so each gets its own answer.
 // Invariants: a transaction starts again only after an outcome that says it did not run.
-// Limits: those of a batch of writes, whose budget it shares. A strong namespace needs cluster version 4.
+// Limits: those of a batch of writes, whose budget it shares.
 #pragma once
 #include <cstddef>
 #include <cstdint>

@@ -1,12 +1,12 @@
 #include "engine/service/writes.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include <map>
 #include "engine/full_disk.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/kv/v1/command.h"
 #include "engine/service/consistency.h"
 #include "engine/service/fallback_gate.h"
 #include "engine/service/write_budget.h"
@@ -20,50 +20,25 @@ constexpr std::size_t kLengthBytes = 4;  // in front of each transaction of a ba
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
   if (write.is_alone) return false;
-  if (path == WritePath::kLog) return !write.summary.has_range;
-  return path == WritePath::kEventual ? write.summary.is_mergeable : write.is_only_puts;
-}
-
-// A new cluster starts at version 1, and a restarted node learns the version by replaying its log.
-bool IsVersionAboutToRise(const Replica& replica, ClusterVersion version) {
-  const Raft& system = *replica.group(kSystemGroup);
-  const NodeSet members = system.configuration().Members();
-  return system.replays() || std::all_of(members.begin(), members.end(), [&](NodeId member) {
-           return replica.VersionSupportedBy(member) >= version;
-         });
+  return path == WritePath::kLog ? !write.summary.has_range : write.summary.is_mergeable;
 }
 
 auto FindOpenBatch(auto& batches, const WriteOptions& options) {
   return std::ranges::find_if(batches, [&](const auto& batch) { return batch.options == options; });
 }
 
-TxnResult AllOk(std::size_t operations, Revision revision) {
-  TxnResult result{.revision = revision};
-  result.results.resize(operations);
-  return result;
-}
-
 }  // namespace
 
-WritePath PathOf(const Context& context, const WriteOptions& options, bool needs_version4) {
+WritePath PathOf(const Context& context, const WriteOptions& options) {
   if (options.uses_fallback) return WritePath::kLog;  // it is batched alike
   const Replica& replica = context.replica();
   const Scope& scope = options.scope;
   const Raft* const raft = replica.group(scope.group);
   const Mode mode =
       scope.required_mode.value_or(raft == nullptr ? Mode::kStrong : raft->mode().mode);
-  if (mode == Mode::kEventual || NeedsEventualMode(replica, scope.group, options.copies))
-    return WritePath::kEventual;
-  const ClusterVersion needed = needs_version4 ? kClusterVersion4 : kClusterVersion3;
-  return replica.cluster_version() >= needed ? WritePath::kLog : WritePath::kLegacy;
-}
-
-WritePath Writes::PathOfBatch(const Context& context, const WriteBatch& batch) {
-  const PendingWrite& first = batch.writes.front();
-  if (!first.request_id) return PathOf(context, batch.options, batch.needs_version4);
-  // It goes by the log in either mode. The client may retry it at an older member, which expects the reply to a command.
-  return PathOf(context, {{batch.options.scope.group, Mode::kStrong}},
-                batch.needs_version4 || HasLegacyCommand(*first.txn));
+  const bool is_eventual =
+      mode == Mode::kEventual || NeedsEventualMode(replica, scope.group, options.copies);
+  return is_eventual ? WritePath::kEventual : WritePath::kLog;
 }
 
 void Writes::WriteBatch::Append(PendingWrite&& write) {
@@ -73,7 +48,6 @@ void Writes::WriteBatch::Append(PendingWrite&& write) {
   values_returned += ValuesReturnedBy(write.summary);
   expected_bytes += write.expected_bytes;
   refreshes += write.summary.refreshes;
-  needs_version4 |= write.summary.needs_version4 || write.starts_version;
   writes.push_back(std::move(write));
 }
 
@@ -103,13 +77,12 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
   const auto open = FindOpenBatch(open_, options);
   if (open == open_.end()) return false;
   const bool starts_version = open->shown != nullptr && open->shown->NeedsNewVersion(footprint);
-  const WritePath path = PathOf(
-      context, options, open->needs_version4 || write.summary.needs_version4 || starts_version);
+  const WritePath path = PathOf(context, options);
   if (!IsBatchable(path, write) || !IsBatchable(path, open->writes.front()) ||
       (starts_version && path != WritePath::kLog))
     return false;
   const KvLimits& kv = context.options.kv;
-  const SizeLimits sizes = path == WritePath::kLegacy ? kv.sizes() : kv.txn_sizes();
+  const SizeLimits sizes = kv.txn_sizes();
   const std::size_t max_bytes = std::min(context.limits.max_batch_bytes, sizes.max_batch_bytes);
   const std::size_t max_values = kTxnReplyFactor * sizes.max_batch_bytes / kv.max_value_bytes;
   // An origin entry repeats each value that it refreshes.
@@ -173,94 +146,54 @@ void Writes::OnBudget(const Context& context, Ticket batch, bool is_granted) {
   FinishAll(context, Take(batch), NotApplied(Refusal::kBusy));
 }
 
+// A switch without this node may have made a connection's earlier writes late since the batch was formed.
+Payload Writes::TokenFor(const Context& context, const WriteBatch& batch) {
+  const GroupId group = batch.options.scope.group;
+  const Payload& brought = batch.writes.front().at_least;
+  if (batch.options.uses_fallback || !MayAwaitLateWrites(context.replica(), group)) return brought;
+  // A node drains its eras in order, so the last such era stands for all.
+  Payload late;
+  const auto note = [&](const Payload& token) {
+    if (NamesLateWrites(context.replica(), group, token)) late = MergeTokens(late, token);
+  };
+  note(brought);
+  for (const PendingWrite& write : batch.writes) {
+    std::ranges::for_each(write.replaced, note);
+    note(write.seen);
+  }
+  return late.empty() ? brought : late;
+}
+
 void Writes::SendNow(const Context& context, WriteBatch batch) {
-  const WritePath path = PathOfBatch(context, batch);
-  if (path == WritePath::kLegacy) return SendLegacy(context, std::move(batch));
+  const auto& [scope, copies, uses_fallback] = batch.options;
   const bool has_versions = std::ranges::any_of(batch.writes, &PendingWrite::starts_version);
   // The mode has switched since the batch was formed, and an eventual entry has one version.
-  if (has_versions && path == WritePath::kEventual) return Split(context, std::move(batch));
+  if (has_versions && PathOf(context, batch.options) == WritePath::kEventual)
+    return Split(context, std::move(batch));
   TxnBatchWriter command(context.clock, batch.bytes + batch.txns);
   for (const PendingWrite& write : batch.writes) {
     if (write.starts_version) command.Add(BatchOp{.starts_version = true});
     command.Add(*write.txn, write.bytes, write.txns);
   }
-  ClientRequest request = RequestIn(batch.options.scope, RequestKind::kWrite, {});
+  ClientRequest request =
+      RequestIn(scope, uses_fallback ? RequestKind::kFallbackWrite : RequestKind::kWrite, {});
   request.payload = std::move(command).FinishPayload();
-  // Eventual namespaces take any transaction at every cluster version: they replicate the resulting writes.
-  const ClusterVersion needed = batch.needs_version4 ? kClusterVersion4 : kClusterVersion3;
-  if (context.replica().cluster_version() < needed) request.require_mode = Mode::kEventual;
+  request.copies = copies;
+  request.token = TokenFor(context, batch);
   if (has_versions) request.require_mode = Mode::kStrong;
+  if (const std::optional<WriteId>& id = batch.writes.front().request_id) {
+    request.session = id->session;
+    request.seq = id->seq;
+  }
   batch.started_ms = context.clock.now_ms;
-  Continue(context, std::move(batch), std::move(request));
-}
-
-void Writes::SendLegacy(const Context& context, WriteBatch batch) {
-  batch.DissolveRuns();
-  const auto is_only_puts = &PendingWrite::is_only_puts;
-  if (batch.writes.size() > 1 && !std::ranges::all_of(batch.writes, is_only_puts))
-    return Split(context, std::move(batch));
-  const PendingWrite& first = batch.writes.front();
-  Txn joined = *first.txn;
-  for (const PendingWrite& write : std::span(batch.writes).subspan(1))
-    joined.then.insert(joined.then.end(), write.txn->then.begin(), write.txn->then.end());
-  auto legacy = std::make_unique<LegacyWrite>(batch.options.scope.group, std::move(joined),
-                                              first.request_id.has_value());
-  const ClusterVersion needed = batch.needs_version4 ? kClusterVersion4 : kClusterVersion3;
-  const bool may_wait = context.now.mono - batch.since < context.options.election_timeout_max * 2;
-  if (may_wait && IsVersionAboutToRise(context.replica(), needed) && !legacy->IsDirect(context))
-    return Sleep(context, std::move(batch), context.now.mono + context.options.heartbeat / 4);
-  SOMETIMES(true, "service.legacy_write");
-  LegacyWrite::Step step = legacy->Start(context);
-  batch.legacy = std::move(legacy);
-  Continue(context, std::move(batch), std::move(step));
-}
-
-void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step) {
-  if (auto* const request = std::get_if<ClientRequest>(&step)) {
-    const Ticket ticket = batch.writes.front().ticket;
-    const auto& [scope, copies, uses_fallback] = batch.options;
-    if (uses_fallback) request->kind = RequestKind::kFallbackWrite;
-    request->copies = copies;
-    request->token = batch.writes.front().at_least;
-    // A switch without this node may have made a connection's earlier writes late since the batch was formed.
-    if (!uses_fallback && MayAwaitLateWrites(context.replica(), scope.group)) {
-      // A node drains its eras in order, so the last such era stands for all.
-      Payload late;
-      const auto note = [&, group = scope.group](const Payload& token) {
-        if (NamesLateWrites(context.replica(), group, token)) late = MergeTokens(late, token);
-      };
-      note(request->token);
-      for (const PendingWrite& write : batch.writes) {
-        std::ranges::for_each(write.replaced, note);
-        note(write.seen);
-      }
-      if (!late.empty()) request->token = std::move(late);
-    }
-    if (const std::optional<WriteId>& id = batch.writes.front().request_id) {
-      request->session = id->session;
-      request->seq = id->seq;
-      request->require_mode = scope.required_mode;
-    }
-    batch.assumed_mode = request->require_mode;
-    if (NeedsEventualMode(context.replica(), scope.group, copies)) {
-      request->require_mode = Mode::kEventual;
-      batch.assumed_mode.reset();
-    }
-    context.engine.Send(Part::kWrites, ticket, std::move(*request), context.now.mono);
-    sent_.emplace(ticket, std::move(batch));
-    return;
+  batch.assumed_mode = request.require_mode;
+  if (NeedsEventualMode(context.replica(), scope.group, copies)) {
+    request.require_mode = Mode::kEventual;
+    batch.assumed_mode.reset();
   }
-  auto& result = std::get<Result>(step);
-  const auto* const txn = std::get_if<TxnResult>(&result.body);
-  if (batch.writes.size() == 1 || txn == nullptr)
-    return FinishAll(context, std::move(batch), result);
-  if (txn->status != ReplyStatus::kOk) return Split(context, std::move(batch));
-  context.budget.Release(context, batch.writes.front().ticket);
-  const Revision revision = txn->revision;
-  for (const PendingWrite& write : batch.writes) {
-    result.body = AllOk(write.summary.operations, revision);
-    context.Finish(write.ticket, result);
-  }
+  const Ticket ticket = batch.writes.front().ticket;
+  context.engine.Send(Part::kWrites, ticket, std::move(request), context.now.mono);
+  sent_.emplace(ticket, std::move(batch));
 }
 
 Writes::WriteBatch Writes::Take(Ticket batch) { return std::move(sent_.extract(batch).mapped()); }
@@ -268,22 +201,14 @@ Writes::WriteBatch Writes::Take(Ticket batch) { return std::move(sent_.extract(b
 void Writes::OnWakeup(const Context& context, Ticket batch) { Send(context, Take(batch)); }
 
 void Writes::OnOutcome(const Context& context, Ticket batch, const Outcome& outcome) {
-  WriteBatch answered = Take(batch);
-  if (outcome.kind != OutcomeKind::kDone) {
-    OnRefused(context, std::move(answered), outcome);
-  } else if (answered.legacy == nullptr) {
-    OnDone(context, std::move(answered), outcome);
-  } else {
-    LegacyWrite::Step step = answered.legacy->OnReply(context, outcome);
-    Continue(context, std::move(answered), std::move(step));
-  }
+  if (outcome.kind != OutcomeKind::kDone) return OnRefused(context, Take(batch), outcome);
+  OnDone(context, Take(batch), outcome);
 }
 
 void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome) {
   Result result = ResultOf(batch.options.scope, outcome);
-  const bool is_partly_applied = batch.legacy != nullptr && batch.legacy->is_partly_applied();
   // A write has used up its request ID when the log refuses it.
-  if (outcome.kind == OutcomeKind::kUnknown || is_partly_applied || batch.writes.front().request_id)
+  if (outcome.kind == OutcomeKind::kUnknown || batch.writes.front().request_id)
     return FinishAll(context, std::move(batch), result);
   Refusal& refusal = result.outcome.refusal;
   if (refusal == Refusal::kWrongMode && batch.assumed_mode && outcome.standing &&
@@ -319,7 +244,7 @@ void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& out
       if (has_results) {
         answered = logged.Next(left, result.body.emplace<TxnResult>());
       } else if (std::optional<TxnResult> own = has_id || head.status == ReplyStatus::kOk
-                                                    ? ResultOfRetry(*write.txn, reply)
+                                                    ? v1::ResultOfStoredReply(*write.txn, reply)
                                                     : std::nullopt) {
         result.body.emplace<TxnResult>(*std::move(own));
       } else {
@@ -346,12 +271,7 @@ void Writes::Split(const Context& context, WriteBatch batch) {
 
 void Writes::FinishAll(const Context& context, WriteBatch batch, const Result& result) {
   context.budget.Release(context, batch.writes.front().ticket);
-  if (batch.legacy != nullptr && batch.legacy->is_partly_applied()) {
-    context.Finish(batch.writes.front().ticket,
-                   {.outcome = {}, .failure = Failure::kPartlyApplied});
-  } else {
-    for (const PendingWrite& write : batch.writes) context.Finish(write.ticket, result, write.txns);
-  }
+  for (const PendingWrite& write : batch.writes) context.Finish(write.ticket, result, write.txns);
   SendNextQueued(context, batch.options, std::move(batch.queued));
 }
 
@@ -368,7 +288,6 @@ void Writes::SendNextQueued(const Context& context, const WriteOptions& options,
 
 void Writes::Sleep(const Context& context, WriteBatch batch, MonoTime until) {
   const Ticket ticket = batch.writes.front().ticket;
-  batch.legacy.reset();
   context.budget.Release(context, ticket);
   context.engine.Sleep(Part::kWrites, ticket, until);
   sent_.emplace(ticket, std::move(batch));

@@ -14,7 +14,6 @@
 
 #include <map>
 #include "engine/service/context.h"
-#include "engine/service/legacy_write.h"
 #include "engine/service/shown_versions.h"
 
 namespace quorate::service {
@@ -38,8 +37,7 @@ struct PendingWrite {
   Payload seen = {};                   // its connection's token
   std::vector<Payload> replaced = {};  // that connection's tokens of earlier eras (seen_tokens.h)
   std::optional<WriteId> request_id = {};
-  bool is_alone = false;  // it is sent, and refused, by itself
-  bool is_only_puts = false;
+  bool is_alone = false;        // it is sent, and refused, by itself
   bool starts_version = false;  // in its batch
 };
 
@@ -49,8 +47,8 @@ inline std::size_t ValuesReturnedBy(const TxnSummary& summary) {
 }
 
 // How a transaction is written.
-enum class WritePath : std::uint8_t { kLog, kEventual, kLegacy };
-WritePath PathOf(const Context& context, const WriteOptions& options, bool needs_version4);
+enum class WritePath : std::uint8_t { kLog, kEventual };
+WritePath PathOf(const Context& context, const WriteOptions& options);
 
 class Writes {
  public:
@@ -80,14 +78,12 @@ class Writes {
     std::size_t values_returned = 0;
     std::size_t expected_bytes = 0;
     std::size_t refreshes = 0;
-    bool needs_version4 = false;
     std::unique_ptr<ShownVersions> shown = {};  // since its last new version
     MonoTime since = {};
     SwitchRetries retries = {};
     // Of the attempt in flight:
     std::optional<Mode> assumed_mode = {};
     std::uint64_t started_ms = 0;
-    std::unique_ptr<LegacyWrite> legacy = {};
 
     void Append(PendingWrite&& write);
     // Makes each transaction a write of its own, under the ticket of its run.
@@ -96,8 +92,7 @@ class Writes {
 
   void Send(const Context& context, WriteBatch batch);
   void SendNow(const Context& context, WriteBatch batch);
-  void SendLegacy(const Context& context, WriteBatch batch);
-  void Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step);
+  static Payload TokenFor(const Context& context, const WriteBatch& batch);
   void OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome);
   void OnDone(const Context& context, WriteBatch batch, const Outcome& outcome);
   void Split(const Context& context, WriteBatch batch);
@@ -105,7 +100,6 @@ class Writes {
   void SendNextQueued(const Context& context, const WriteOptions& options,
                       std::vector<PendingWrite> queued);
   void Sleep(const Context& context, WriteBatch batch, MonoTime until);
-  static WritePath PathOfBatch(const Context& context, const WriteBatch& batch);
   WriteBatch Take(Ticket batch);
 
   std::vector<WriteBatch> open_;       // at most one for each set of options

@@ -4,7 +4,6 @@
 //   knows. So such a read rests on a write that names that time or a later one. Each write names a time a little
 //   ahead, and the next is made before that runs out, so steady reads do not wait for the disk.
 // Invariants: the written time never falls, and is at most `kTimeLease` ahead of cluster time.
-// Requires: cluster version 2 before anything is written.
 #pragma once
 #include <cstdint>
 
@@ -26,10 +25,6 @@ class TimeFloor {
   // Writes the time if the last write is a notice interval old.
   void Refresh(StepContext& context) {
     if (context.clock.ReadTimeAt(context.now.mono) >= latest_.time_ms + kRefreshMs) Write(context);
-  }
-  // Whether floors may be written. One on the disk shows that the cluster is at version 2, even before the catalogue is replayed.
-  bool IsEnabled(ClusterVersion version) const {
-    return version >= kClusterVersion2 || latest_.time_ms != 0;
   }
   PersistSeq promised_by() const { return promised_by_; }
 

@@ -45,8 +45,7 @@ constexpr std::uint8_t FindTag(const std::tuple<Tags...>& /*tags*/) {
 template <class M>
 constexpr std::uint8_t kMessageTag = FindTag<M>(MessageTags());
 
-// Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
-// So a VersionNotice travels as one, with the version as its ID.
+// A VersionNotice travels as an inspection of a group that no node has, with the version as its ID.
 template <>
 constexpr std::uint8_t kMessageTag<VersionNotice> = kMessageTag<InspectRequest>;
 // Stored: do not renumber.
@@ -117,7 +116,7 @@ void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVer
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
 void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kLate); }
 
-// The top bit of a reply's kind or verdict says that its sender is recovering, from cluster version 7 on. The next one says that
+// The top bit of a reply's kind or verdict says that its sender is recovering. The next one says that
 // it waits, from version 8 on.
 constexpr std::uint8_t kFromRecovering = 0x80;
 constexpr std::uint8_t kFromWaiting = 0x40;
@@ -201,7 +200,7 @@ void Get(Decoder& in, Entry& entry) {
   const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
   if (!configuration.ok() || !configuration->IsValid()) in.Fail();
 }
-// Flags in the byte of a boolean. The second may be set from cluster version 3 on, the third from 7, and the fourth from 8.
+// Flags in the byte of a boolean. The fourth may be set from cluster version 8 on.
 void PutFlags(WireEncoder& out, std::same_as<bool> auto... flags) {
   unsigned byte = 0;
   unsigned bit = 0;
@@ -456,7 +455,7 @@ void Get(Decoder& in, EraEntries& m) {
 QUORATE_WIRE_FIELDS(MemberProgress, m.member, m.origin, m.held, m.oldest_missing)
 EraTag TagOf(const EraHave& m) {
   if (!m.progress.empty()) return EraTag::kHaveWithProgress;
-  if (m.adoptions != 0 || !m.tips.empty()) return EraTag::kHaveWithTips;
+  if (!m.tips.empty()) return EraTag::kHaveWithTips;
   return m.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave;
 }
 void Put(WireEncoder& out, const EraHave& m) {
@@ -473,12 +472,12 @@ void Put(WireEncoder& out, const EraHave& m) {
   if (!m.progress.empty()) out.Varint(m.progress.size());
   for (const MemberProgress& progress : m.progress) Put(out, progress);
   if (TagOf(m) >= EraTag::kHaveWithTips) {
-    out.Varint(m.adoptions);
+    out.U8(0);  // reserved
     out.Varint(m.tips.size());
     for (const OriginTip& tip : m.tips) {
       Put(out, tip.origin);
       Put(out, tip.last);
-      Put(out, tip.is_adopted);
+      out.U8(0);  // reserved
     }
     Put(out, m.refresh_floor.has_value());
   }
@@ -486,13 +485,12 @@ void Put(WireEncoder& out, const EraHave& m) {
 }
 void GetTips(Decoder& in, EraHave& m) {
   constexpr std::size_t kLeastTipBytes = 4;
-  m.adoptions = in.Varint();
+  if (in.U8() != 0) in.Fail();
   m.tips.resize(in.CountOf(kLeastTipBytes));
   for (OriginTip& tip : m.tips) {
     Get(in, tip.origin);
     Get(in, tip.last);
-    Get(in, tip.is_adopted);
-    if (tip.last.seq == OriginSeq()) in.Fail();
+    if (in.U8() != 0 || tip.last.seq == OriginSeq()) in.Fail();
   }
   bool has_floor = false;
   Get(in, has_floor);

@@ -1,8 +1,6 @@
-// The cluster version, and the size limits that version 2 logs with each command.
+// The cluster version: of a new cluster, after a migration, and in an upgrade from the previous release.
 #include <gtest/gtest.h>
 
-#include "engine/service/legacy_write.h"
-#include "engine/service/write_budget.h"
 #include "engine/version.h"
 #include "tests/cluster/cluster.h"
 
@@ -12,142 +10,149 @@ namespace {
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
 constexpr NodeId kC{3};
+constexpr ClusterVersion kPrevious = kBaseClusterVersion;
+constexpr ClusterVersion kLatest = kLatestClusterVersion;
 
-Options OfVersion1() {
-  Options options = Cluster::TestOptions();
-  options.max_cluster_version = kClusterVersion1;
-  options.kv.max_value_bytes = 10;
-  options.kv.version1_sizes = options.kv.sizes();
-  return options;
-}
-
-class Upgrade : public testing::Test {
+// Three founders, which are initialised and do not run.
+class Versions : public testing::Test {
  protected:
-  Upgrade() { cluster_.Run(Seconds(2)); }
+  Versions() {
+    for (const NodeId node : {kA, kB, kC}) cluster_.Wipe(node);
+  }
 
-  void RestartWith(NodeId node, ClusterVersion version, std::size_t max_value_bytes = 10) {
-    cluster_.options().max_cluster_version = version;
-    cluster_.options().kv.max_value_bytes = max_value_bytes;
-    cluster_.Restart(node);
+  void Start(std::initializer_list<NodeId> nodes, ClusterVersion supported) {
+    cluster_.options().max_cluster_version = supported;
+    for (const NodeId node : nodes) cluster_.Restart(node);
+  }
+  void Run(std::initializer_list<NodeId> nodes, ClusterVersion supported) {
+    Start(nodes, supported);
     cluster_.Run(Seconds(2));
   }
-  void UpgradeAll() {
-    for (const NodeId node : {kA, kB, kC}) RestartWith(node, kClusterVersion2);
+  // As an older release has left it: its first leader logged a plain barrier, and then this version.
+  void StoreOldLog(ClusterVersion version) {
+    const Term term(1);
+    AppendEntries append{kSystemGroup, Index(1), {{term, EntryKind::kBarrier, {}}}};
+    if (version > kClusterVersion1) {
+      const ClusterId id(version >= kClusterVersion4 ? 77 : 0);
+      append.entries.push_back(
+          {term, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version, id))});
+    }
+    const std::vector<LogRecord> records = {SetHardState{kSystemGroup, {term, kA}}, append};
+    for (const NodeId node : {kA, kB, kC}) {
+      cluster_.Wipe(node);
+      cluster_.log(node).Append(PersistSeq(1), records);
+      cluster_.log(node).Crash(1);
+    }
   }
-  ClusterVersion VersionAt(NodeId node) { return cluster_.host(node)->replica().cluster_version(); }
-  std::string ResultOf(RequestId id) {
-    cluster_.Run(Milliseconds(500));
+  const Catalogue& CatalogueAt(NodeId node) { return cluster_.host(node)->replica().catalogue(); }
+  ClusterVersion VersionAt(NodeId node) { return CatalogueAt(node).version(); }
+  Payload ResultOf(RequestId id) {
+    cluster_.Run(Seconds(1));
     const Cluster::Answer* answer = cluster_.AnswerTo(id);
-    return answer == nullptr ? "" : std::string(answer->outcome.result.bytes());
-  }
-  ReplyStatus PutBytes(NodeId node, std::size_t bytes) {
-    return DecodeReply(ResultOf(cluster_.AskPut(node, "k", std::string(bytes, 'x'))))
-        .value()
-        .status;
-  }
-  std::size_t BytesAt(NodeId node) {
-    return DecodeReply(ResultOf(cluster_.AskGet(node, "k")))
-        .value()
-        .rows.at(0)
-        .value.value_or("")
-        .size();
+    return answer == nullptr ? Payload() : answer->outcome.result;
   }
 
-  Cluster cluster_{3, OfVersion1()};
+  Cluster cluster_{3};
 };
 
-TEST_F(Upgrade, TheVersionRisesWithTheLastMember) {
-  RestartWith(kA, kClusterVersion2);
-  RestartWith(kB, kClusterVersion2);
-  EXPECT_EQ(VersionAt(kA), kClusterVersion1);
-  RestartWith(kC, kClusterVersion2);
-  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(VersionAt(node), kClusterVersion2);
+TEST_F(Versions, AMajorityOfFoundersReachesTheLatest) {
+  Run({kA, kB}, kLatest);
+  for (const NodeId node : {kA, kB}) EXPECT_EQ(VersionAt(node), kLatest);
+  Run({kC}, kLatest);
+  EXPECT_EQ(VersionAt(kC), kLatest);
+  EXPECT_NE(CatalogueAt(kC).cluster_id(), ClusterId());
+  EXPECT_EQ(cluster_.raft(kC, kSystemGroup).log().last().index, Index(1));
 }
 
-TEST_F(Upgrade, AMemberThatWentBackOrIsDownHoldsTheVersion) {
-  RestartWith(kA, kClusterVersion2);
-  RestartWith(kA, kClusterVersion1);
-  RestartWith(kB, kClusterVersion2);
-  RestartWith(kC, kClusterVersion2);
-  EXPECT_EQ(VersionAt(kB), kClusterVersion1);
-  cluster_.Crash(kC);
-  RestartWith(kA, kClusterVersion2);
-  EXPECT_EQ(VersionAt(kB), kClusterVersion1);
+TEST_F(Versions, ALinkedFounderOfThePreviousReleaseHoldsANewCluster) {
+  for (const NodeId old : {kA, kB, kC}) {
+    for (const NodeId node : {kA, kB, kC}) cluster_.Wipe(node);
+    for (const NodeId node : {kA, kB, kC}) Start({node}, node == old ? kPrevious : kLatest);
+    cluster_.Run(Seconds(2));
+    EXPECT_EQ(VersionAt(kA), kPrevious);
+  }
 }
 
-TEST_F(Upgrade, TheVersionNeverFalls) {
-  UpgradeAll();
-  for (const NodeId node : {kA, kB, kC}) RestartWith(node, kClusterVersion1);
-  EXPECT_EQ(VersionAt(kA), kClusterVersion2);
-}
-
-TEST_F(Upgrade, TheCatalogueKeepsItsFormatUntilTheVersionRises) {
-  const auto set_calendar = [&] {
+TEST_F(Versions, AMajorityMigratesEachOldVersionBeforeAnyCommand) {
+  for (ClusterVersion old = kClusterVersion1; old < kPrevious; old = Next(old)) {
+    SCOPED_TRACE(old.value());
+    StoreOldLog(old);
+    Start({kA, kB}, kLatest);
+    EXPECT_EQ(cluster_.host(kA)->replica().cluster_version(), kPrevious);
     const RequestId id = cluster_.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
                                       EncodeCatalogueCommand(SetCalendar{-5, 7}));
-    return DecodeCatalogueReply(ResultOf(id)).value().status;
-  };
-  EXPECT_EQ(set_calendar(), CatalogueStatus::kMalformed);
-  EXPECT_EQ(cluster_.host(kA)->replica().catalogue().Encode().front(), 4);
-  UpgradeAll();
-  EXPECT_EQ(set_calendar(), CatalogueStatus::kCalendarSet);
-  const Catalogue& catalogue = cluster_.host(kB)->replica().catalogue();
-  EXPECT_EQ(catalogue.Encode().front(), 5);
-  EXPECT_EQ(catalogue.calendar(), (SetCalendar{-5, 7}));
-  EXPECT_EQ(Catalogue::Decode(catalogue.Encode()).value(), catalogue);
+    EXPECT_EQ(DecodeCatalogueReply(ResultOf(id).bytes()).value().status,
+              CatalogueStatus::kCalendarSet);
+    EXPECT_EQ(VersionAt(kA), kPrevious);
+    EXPECT_EQ(CatalogueAt(kA).cluster_id() == ClusterId(77), old >= kClusterVersion4);
+    Run({kC}, kLatest);
+    EXPECT_EQ(VersionAt(kC), kLatest);
+  }
 }
 
-TEST_F(Upgrade, TheLimitsOfTheAcceptingNodeDecideOnEveryReplicaAndInReplay) {
-  UpgradeAll();
-  RestartWith(kA, kClusterVersion2, 100);
-  EXPECT_EQ(PutBytes(kA, 50), ReplyStatus::kOk);
-  EXPECT_EQ(PutBytes(kB, 60), ReplyStatus::kTooBig);
-  RestartWith(kA, kClusterVersion2, 5);
-  RestartWith(kB, kClusterVersion2, 100);
-  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(BytesAt(node), 50u);
+TEST_F(Versions, AMigrationNeedsNoDiskSpace) {
+  StoreOldLog(kClusterVersion1);
+  Start({kA, kB}, kLatest);
+  for (const NodeId node : {kA, kB}) cluster_.Feed(node, DiskSpace{Space::kLow});
+  cluster_.Run(Seconds(2));
+  for (const NodeId node : {kA, kB}) EXPECT_EQ(VersionAt(node), kPrevious);
 }
 
-TEST_F(Upgrade, ACommandRefusedAtVersion1StaysRefusedWhenTheLimitIsRaised) {
-  EXPECT_EQ(PutBytes(kA, 3), ReplyStatus::kOk);
-  EXPECT_EQ(PutBytes(kA, 50), ReplyStatus::kTooBig);
-  for (const NodeId node : {kA, kB, kC}) RestartWith(node, kClusterVersion2, 100);
-  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(BytesAt(node), 3u);
+TEST_F(Versions, AVoterAsksToLeadIfTheLeaderKeepsAnOldVersion) {
+  StoreOldLog(kClusterVersion1);
+  Start({kA, kB}, kLatest);
+  const auto asks_after = [&](PeerMessage message) {
+    const LinkSession session = cluster_.packets().back().session;
+    cluster_.Feed(kB, FrameReceived{kA, session, {std::move(message)}});
+    return std::ranges::any_of(cluster_.packets(), [](const Cluster::Packet& packet) {
+      return packet.message == PeerMessage{kSystemGroup, TransferRequest{kB}};
+    });
+  };
+  const PeerMessage notice{kEveryGroup, ClockNotice{}};
+  EXPECT_FALSE(asks_after(notice));
+  asks_after({kSystemGroup, CommitNotice{Term(1), {Index(1), Term(1)}}});
+  EXPECT_TRUE(asks_after(notice));
 }
 
-struct UnusedSink final : service::ResultSink {
-  void Finish(service::Ticket /*ticket*/, service::Result&& /*result*/) override {}
-  void Defer(service::Ticket /*ticket*/) override {}
-  void Rewind(service::Ticket /*ticket*/, Restart /*restart*/) override {}
-};
+TEST_F(Versions, RiseOnceWithTheLastMemberAndNeverFall) {
+  Run({kA, kB, kC}, kPrevious);
+  Run({kA, kB}, kLatest);
+  EXPECT_EQ(VersionAt(kA), kPrevious);
+  Run({kC}, kLatest);
+  for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(VersionAt(node), kLatest);
+  Run({kA, kB, kC}, kPrevious);
+  EXPECT_EQ(VersionAt(kA), kLatest);
+  const Index last = cluster_.raft(kA, kSystemGroup).log().last().index;
+  const LogRead log = cluster_.log(kA).AnswerRead(ReadLog{{}, kSystemGroup, Index(1), last, 1000});
+  EXPECT_EQ(std::ranges::count(log.entries, EntryKind::kClusterVersion, &Entry::kind), 2);
+}
 
-TEST_F(Upgrade, AnOptimisticWriteReportsNoVersionThatItsReplyLacks) {
-  const service::Limits limits;
-  service::EngineQueue engine;
-  UnusedSink sink;
-  service::WriteBudget budget;
-  const service::Acknowledged acknowledged;
-  const service::Context context{
-      *cluster_.host(kA), cluster_.options(), limits, {}, {}, engine, sink, budget, acknowledged};
-  const auto done = [](std::string reply) {
-    return Outcome{
-        .kind = OutcomeKind::kDone, .serial = Index(5), .result = Payload(std::move(reply))};
+TEST_F(Versions, AMemberThatWentBackOrIsDownHoldsThem) {
+  Run({kA, kB, kC}, kPrevious);
+  Run({kA}, kLatest);
+  Run({kA}, kPrevious);
+  Run({kB, kC}, kLatest);
+  EXPECT_EQ(VersionAt(kB), kPrevious);
+  cluster_.Crash(kC);
+  Run({kA}, kLatest);
+  EXPECT_EQ(VersionAt(kB), kPrevious);
+}
+
+TEST_F(Versions, TheLimitsOfTheAcceptingNodeDecideOnEveryReplicaAndInReplay) {
+  const auto run_with_limit = [&](NodeId node, std::size_t max_value_bytes) {
+    cluster_.options().kv.max_value_bytes = max_value_bytes;
+    Run({node}, kLatest);
   };
-  // The result of `ops` on an absent key, if a retry is answered without rows.
-  const auto result_of = [&](std::initializer_list<TxnOp> ops) {
-    service::LegacyWrite write(kDefaultNamespace, {.compares = {}, .then = ops, .otherwise = {}},
-                               false);
-    write.Start(context);
-    std::string read;
-    AppendResult({.results = {{.status = OpStatus::kNotFound}}}, read);
-    write.OnReply(context,
-                  done(ReplyWriter(ReplyStatus::kOk, Revision(1)).FinishWithResults(read)));
-    return std::get<service::Result>(
-        write.OnReply(context, done(EncodeReplyHead({ReplyStatus::kOk, Revision(2)}))));
+  const auto put = [&](NodeId node, std::size_t bytes) {
+    return TxnResultOf(ResultOf(cluster_.AskPut(node, "k", std::string(bytes, 'x')))).status;
   };
-  EXPECT_EQ(result_of({AppendOp{"k", "x"}}).outcome.kind, OutcomeKind::kDone);
-  const service::Result lost = result_of({AppendOp{"k", "x"}, VersionOp{}});
-  EXPECT_EQ(lost.outcome.kind, OutcomeKind::kUnknown);
-  EXPECT_EQ(lost.failure, service::Failure::kResultLost);
+  for (const NodeId node : {kA, kB, kC}) run_with_limit(node, node == kA ? 100 : 10);
+  EXPECT_EQ(put(kA, 50), ReplyStatus::kOk);
+  EXPECT_EQ(put(kB, 60), ReplyStatus::kTooBig);
+  run_with_limit(kA, 5);
+  run_with_limit(kB, 100);
+  for (const NodeId node : {kA, kB, kC})
+    EXPECT_EQ(ValueIn(ResultOf(cluster_.AskGet(node, "k"))), std::string(50, 'x'));
 }
 
 }  // namespace

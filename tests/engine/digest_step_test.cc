@@ -26,14 +26,6 @@ Recovered Booted(std::uint32_t voters, NodeId rows_of = {}) {
   return recovered;
 }
 
-Fixture AtVersion7(Recovered recovered) {
-  Payload& stored = recovered.groups.back().start.catalogue;
-  Catalogue catalogue = Catalogue::Decode(stored.bytes()).value();
-  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion7));
-  stored = Payload(catalogue.Encode());
-  return {recovered, Fixture::DefaultOptions()};
-}
-
 Effects Hear(Fixture& f, std::uint32_t from, Digest digest, Index index = kApplied) {
   return f.From(from, DigestReport{index, digest, NodeId(from)});
 }
@@ -72,7 +64,7 @@ TEST(DigestTallyOf, ASingleVoterDoesNotConfirmItsCopy) {
 }
 
 TEST(DigestStep, AnIdleNamespaceIsComparedAfterABootAndThenCostsNoMessage) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   const DigestReport asked{kApplied, kOwn, NodeId(1), true};
   EXPECT_EQ(PassInterval(f), (std::vector{asked, asked}));
   Hear(f, 2, kOwn);
@@ -83,14 +75,14 @@ TEST(DigestStep, AnIdleNamespaceIsComparedAfterABootAndThenCostsNoMessage) {
 }
 
 TEST(DigestStep, ARequestIsAnsweredAndAnAnswerIsNot) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   EXPECT_EQ(Fixture::Sent<DigestReport>(f.From(2, DigestReport{kApplied, kOwn, NodeId(2), true})),
             (std::vector{DigestReport{kApplied, kOwn, NodeId(1), false}}));
   EXPECT_TRUE(Fixture::Sent<DigestReport>(Hear(f, 2, kOwn)).empty());
 }
 
 TEST(DigestStep, AnOutvotedFollowerRefusesItsPendingReadAndAsksForASnapshot) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   const HeartbeatItem beat{kGroup, Term(1), {}, {kApplied, Term(1)}};
   f.HeartbeatFrom(2, beat);
   f.Read();
@@ -103,7 +95,7 @@ TEST(DigestStep, AnOutvotedFollowerRefusesItsPendingReadAndAsksForASnapshot) {
 }
 
 TEST(DigestStep, AnOutvotedLeaderTransfersLeadershipAndReturnsNoResult) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   f.Lead();
   f.Step(Applied{.group = kGroup,
                  .generation = Generation(1),
@@ -122,7 +114,7 @@ TEST(DigestStep, AnOutvotedLeaderTransfersLeadershipAndReturnsNoResult) {
 }
 
 TEST(DigestStep, TwoReplicasThatDisagreeKeepTheirStatesUntilTheyAgree) {
-  Fixture f = AtVersion7(Booted(2));
+  Fixture f(Booted(2), Fixture::DefaultOptions());
   Hear(f, 2, kOther);
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
   EXPECT_EQ(Disagreeing(f), NodeSet{NodeId(2)});
@@ -132,7 +124,7 @@ TEST(DigestStep, TwoReplicasThatDisagreeKeepTheirStatesUntilTheyAgree) {
 }
 
 TEST(DigestStep, ACopyIsNoSecondWitness) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   Hear(f, 2, kOther);
   f.From(3, DigestReport{kApplied, kOther, NodeId(2)});
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
@@ -140,13 +132,13 @@ TEST(DigestStep, ACopyIsNoSecondWitness) {
 }
 
 TEST(DigestStep, ACopyIsConfirmedByAnIndependentWitness) {
-  Fixture f = AtVersion7(Booted(3, NodeId(2)));
+  Fixture f(Booted(3, NodeId(2)), Fixture::DefaultOptions());
   EXPECT_TRUE(Fixture::Records<DropPrefix>(Hear(f, 2, kOwn)).empty());
   EXPECT_EQ(Fixture::Records<DropPrefix>(Hear(f, 3, kOwn)).at(0).start.rows_of, NodeId());
 }
 
 TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   Hear(f, 2, kOther, Next(kApplied));
   Hear(f, 3, kOther, Next(kApplied));
   EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
@@ -154,7 +146,7 @@ TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
 }
 
 TEST(DigestStep, ABatchEndsAtACheckpointWhoseDigestIsReported) {
-  Fixture f = AtVersion7(Booted(3));
+  Fixture f(Booted(3), Fixture::DefaultOptions());
   const Index checkpoint(Options().digest_checkpoint_every);
   const std::vector<Term> terms(Options().digest_checkpoint_every, Term(1));
   const Effects appended =

@@ -463,7 +463,7 @@ TEST(EraAlone, ALogThatAPeerListsDespiteAnEqualSealIsSealedAgain) {
     Encode(have, encoder);
     Decoder decoder(bytes);
     const EraOut out = lone.Step(true, [&](EraContext& context) {
-      context.leads = context.has_log_per_boot = true;
+      context.leads = true;
       lone.era.OnLinkUp(context, kB);
       lone.era.OnMessage(context, kB, EraHave{.have = DecodeVector(decoder)});
     });

@@ -105,11 +105,10 @@ BANNED = [
     ('engine/*', FILES + SOCKETS + POLLING + JSON, [], 'the engine does no I/O'),
     ('engine/*', ['cstdio', 'stdio.h', 'cstdlib', 'stdlib.h'], ['engine/base/check.cc'], 'the engine prints nothing'),
     ('engine/*', HASH_ORDER, [], 'hash order differs from run to run'),
-    ('engine/*.h', OLD_COMMANDS, OLD_COMMANDS, "release 0.1.0's commands are in no interface of the engine"),
-    ('net/*/*', OLD_COMMANDS, [], 'a data request is a transaction'),
-    ('node/*', OLD_COMMANDS, [], 'a data request is a transaction'),
-    ('tools/*', OLD_COMMANDS, [], 'a data request is a transaction'),
-    *((files, [*OLD_COMMANDS, 'sim/history/old_commands.h'], ['sim/history/old_commands.h'], 'use sim/history/call.h')
+    ('*', OLD_COMMANDS, [*OLD_COMMANDS, 'engine/kv/state_machine.cc', 'engine/full_disk.cc', 'engine/service/writes.cc',
+                         'tests/sim/old_commands_test.cc'],
+     "only stored logs and sessions hold release 0.1.0's commands"),
+    *((files, ['sim/history/old_commands.h'], [], 'use sim/history/call.h')
       for files in ['sim/history/*.h', 'sim/scenario/*', 'sim/shrink/*', 'sim/client/*']),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*', 'sim/preload/*'], 'a run depends on its seed only'),

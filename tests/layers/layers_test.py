@@ -79,9 +79,9 @@ class Layers(unittest.TestCase):
     def test_the_commands_of_the_first_release_stay_inside_the_engine(self):
         include = '#include "engine/kv/v1/command.h"\n'
         for path in ['node/a.cc', 'net/resp/a.h', 'tools/cli/a.cc', 'engine/kv/a.h', 'engine/service/a.h', 'engine/host.h',
-                     'sim/history/a.h', 'sim/client/a.cc', 'sim/scenario/a.cc']:
+                     'engine/kv/a.cc', 'engine/service/a.cc', 'sim/check/a.cc', 'tests/node/a.cc']:
             self.refuses(path, include)
-        for path in ['engine/kv/v1/a.h', 'engine/kv/a.cc', 'engine/service/a.cc', 'sim/check/a.cc', 'tests/node/a.cc']:
+        for path in ['engine/kv/v1/a.cc', 'engine/kv/state_machine.cc', 'engine/full_disk.cc', 'engine/service/writes.cc']:
             self.accepts(path, include)
 
     def test_a_part_of_the_simulator_includes_only_lower_layers(self):

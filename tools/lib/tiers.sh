@@ -20,7 +20,7 @@ kubernetes   kube-apiserver through leader kills; a move from etcd; StatefulSet 
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over; a newer one survives a restore
 rabbitmq     three RabbitMQ nodes find each other through Quorate and form a cluster
 slurm        the Slurm recipe runs a sharded exploration on a private Slurm cluster (needs root)
-upgrade      a rolling upgrade from each release, built from git, under load
+upgrade      a rolling upgrade from the last two releases, built from git, under load
 sanitizers   the other unit, step, golden and fuzz tests and 200 simulations under ASan and UBSan; static analysis
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
 nodes-asan   the other tests of real nodes under ASan and UBSan
@@ -330,7 +330,7 @@ part_slurm() {
 
 part_upgrade() {
   need_packages build test
-  step 'rolling upgrade from each release' run_upgrade
+  step 'rolling upgrades' run_upgrade
 }
 
 part_sanitizers() {

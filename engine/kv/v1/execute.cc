@@ -1,14 +1,139 @@
-#include "engine/kv/v1/execute.h"
+#include "engine/kv/v1/command.h"
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 #include <utility>
 
-#include <map>
-#include "engine/kv/txn_batch.h"
+#include "absl/container/inlined_vector.h"
+#include "engine/kv/reply.h"
+#include "engine/kv/txn_evaluator.h"
 
-namespace quorate {
+namespace quorate::v1 {
 namespace {
+
+enum class CommandTag : std::uint8_t {  // stored: do not renumber
+  kPut = 1,
+  kPutIfAbsent = 2,
+  kDelete = 3,
+  kCasValue = 4,
+  kCasVersion = 5,
+  kIncrement = 6,
+  kBatch = 7,
+  kSetExpiry = 8,
+};
+enum class ConditionTag : std::uint8_t {  // stored: do not renumber
+  kAbsent = 0,
+  kVersion = 1,
+  kValue = 2,
+};
+
+struct ConditionView {
+  std::string_view key;
+  ConditionTag tag = ConditionTag::kAbsent;
+  Version version;         // kVersion
+  std::string_view value;  // kValue
+};
+struct WriteView {
+  std::string_view key;
+  std::optional<std::string_view> value;
+  std::uint64_t expiry_ms = 0;
+};
+
+// Fields that a tag does not name stand at their defaults.
+struct CommandView {
+  CommandTag tag = CommandTag::kPut;
+  std::string_view key;
+  std::string_view value;
+  std::optional<std::string_view> expected_value;    // kCasValue
+  Version expected_version;                          // kCasVersion
+  std::int64_t by = 0;                               // kIncrement
+  std::uint64_t expiry_ms = 0;                       // of the row that is written
+  absl::InlinedVector<ConditionView, 2> conditions;  // kBatch
+  absl::InlinedVector<WriteView, 2> writes;          // kBatch
+};
+
+std::optional<std::string_view> DecodeOptional(Decoder& decoder) {
+  const std::uint8_t there = decoder.U8();
+  if (there > 1) decoder.Fail();
+  if (there == 0) return std::nullopt;
+  return decoder.Bytes();
+}
+
+ConditionView DecodeCondition(Decoder& decoder) {
+  ConditionView view;
+  view.key = decoder.Bytes();
+  const std::uint8_t tag = decoder.U8();
+  view.tag = static_cast<ConditionTag>(tag);
+  switch (view.tag) {
+    case ConditionTag::kAbsent:
+      return view;
+    case ConditionTag::kVersion:
+      view.version = DecodeVersion(decoder);
+      return view;
+    case ConditionTag::kValue:
+      view.value = decoder.Bytes();
+      return view;
+  }
+  decoder.Fail();
+  return view;
+}
+
+void DecodeBatch(Decoder& decoder, CommandView& view) {
+  constexpr std::size_t kMinItemBytes = 2;  // of a condition or a write: an empty key and a tag
+  const std::uint64_t conditions = decoder.CountOf(kMinItemBytes);
+  for (std::uint64_t i = 0; i < conditions && decoder.ok(); ++i) {
+    view.conditions.push_back(DecodeCondition(decoder));
+  }
+  const std::uint64_t writes = decoder.CountOf(kMinItemBytes);
+  for (std::uint64_t i = 0; i < writes && decoder.ok(); ++i) {
+    WriteView write;
+    write.key = decoder.Bytes();
+    write.value = DecodeOptional(decoder);
+    if (write.value) write.expiry_ms = decoder.Varint();
+    view.writes.push_back(write);
+  }
+}
+
+bool DecodeCommandView(std::string_view bytes, CommandView& view) {
+  Decoder decoder(bytes);
+  view.tag = static_cast<CommandTag>(decoder.U8());
+  switch (view.tag) {
+    case CommandTag::kPut:
+    case CommandTag::kPutIfAbsent:
+      view.key = decoder.Bytes();
+      view.value = decoder.Bytes();
+      view.expiry_ms = decoder.Varint();
+      return decoder.done();
+    case CommandTag::kDelete:
+      view.key = decoder.Bytes();
+      return decoder.done();
+    case CommandTag::kCasValue:
+      view.key = decoder.Bytes();
+      view.expected_value = DecodeOptional(decoder);
+      view.value = decoder.Bytes();
+      view.expiry_ms = decoder.Varint();
+      return decoder.done();
+    case CommandTag::kCasVersion:
+      view.key = decoder.Bytes();
+      view.expected_version = DecodeVersion(decoder);
+      view.value = decoder.Bytes();
+      view.expiry_ms = decoder.Varint();
+      return decoder.done();
+    case CommandTag::kIncrement:
+      view.key = decoder.Bytes();
+      view.by = static_cast<std::int64_t>(decoder.U64());
+      return decoder.done();
+    case CommandTag::kBatch:
+      DecodeBatch(decoder, view);
+      return decoder.done();
+    case CommandTag::kSetExpiry:
+      view.key = decoder.Bytes();
+      view.expiry_ms = decoder.Varint();
+      return decoder.done();
+  }
+  return false;
+}
 
 using Slot = RowOverlay::Slot;
 
@@ -168,20 +293,6 @@ absl::StatusOr<std::string> RunBatch(const Execution& x) {
   return std::move(writer).Finish();
 }
 
-Mergeable BatchMergeableAs(std::string_view bytes) {
-  TxnBatch batch;
-  if (!DecodeTxnBatch(bytes, batch)) return Mergeable::kNo;
-  Mergeable mergeable = Mergeable::kNo;
-  for (const Txn& txn : batch.txns) {
-    const TxnSummary summary = Summarize(txn);
-    if (summary.only_gets) continue;
-    if (!summary.is_mergeable) return Mergeable::kNo;
-    mergeable =
-        std::max(mergeable, summary.refreshes > 0 ? Mergeable::kWithRefresh : Mergeable::kYes);
-  }
-  return mergeable;
-}
-
 bool BatchIsTooBig(const CommandView& command, const KvLimits& limits) {
   if (std::max(command.conditions.size(), command.writes.size()) > limits.max_batch_operations)
     return true;
@@ -199,32 +310,9 @@ bool BatchIsTooBig(const CommandView& command, const KvLimits& limits) {
   return bytes > limits.max_batch_bytes;
 }
 
-}  // namespace
-
 bool IsTooBig(const CommandView& command, const KvLimits& limits) {
-  // Each transaction of a batch is checked, and refused, by itself.
-  if (command.tag == CommandTag::kTransactions) return false;
   if (command.tag == CommandTag::kBatch) return BatchIsTooBig(command, limits);
   return command.key.size() > limits.max_key_bytes || command.value.size() > limits.max_value_bytes;
-}
-
-Mergeable MergeableAs(const CommandView& command) {
-  switch (command.tag) {
-    case CommandTag::kPut:
-    case CommandTag::kDelete:
-      return Mergeable::kYes;
-    case CommandTag::kBatch:
-      return command.conditions.empty() ? Mergeable::kYes : Mergeable::kNo;
-    case CommandTag::kTransactions:
-      return BatchMergeableAs(command.value);
-    case CommandTag::kPutIfAbsent:
-    case CommandTag::kCasValue:
-    case CommandTag::kCasVersion:
-    case CommandTag::kIncrement:
-    case CommandTag::kSetExpiry:
-      return Mergeable::kNo;
-  }
-  UNREACHABLE("a command's tag was checked when it was decoded");
 }
 
 absl::StatusOr<std::string> Execute(const CommandView& command, const Version& version,
@@ -261,27 +349,27 @@ absl::StatusOr<std::string> Execute(const CommandView& command, const Version& v
     case CommandTag::kSetExpiry:
       return SetExpiryOf(x, slot);
     case CommandTag::kBatch:
-    case CommandTag::kTransactions:
       break;
   }
   UNREACHABLE("a command's tag was checked when it was decoded");
 }
 
-absl::StatusOr<std::string> AnswerQuery(const QueryView& query, const KvLimits& limits,
-                                        const RowOverlay& rows, const KvMeta& meta) {
-  const bool is_get = query.tag == QueryTag::kGet;
-  Txn txn;
-  txn.then.push_back(is_get ? TxnOp(GetOp{query.from})
-                            : RangeOp{query.from, query.to, query.limit});
-  absl::StatusOr<TxnResult> result =
-      AnswerTxn(txn, ContextOf({}, {}, limits.txn_sizes(), limits), rows, meta);
-  if (!result.ok()) return result.status();
-  if (result->status != ReplyStatus::kOk) return EncodeReplyHead({result->status, meta.revision});
-  OpResult& op = result->results.front();
-  if (!is_get)
-    return EncodeReply({ReplyStatus::kOk, meta.revision, std::move(op.rows), std::move(op.value)});
-  return RowReply(op.value ? ReplyStatus::kOk : ReplyStatus::kNotFound, meta.revision, query.from,
-                  op.version, op.value, op.expiry_ms);
+}  // namespace
+
+absl::StatusOr<std::optional<std::string>> Apply(std::string_view command, const Version& version,
+                                                 const KvLimits& limits, RowOverlay& rows,
+                                                 KvMeta& meta) {
+  CommandView view;
+  if (!DecodeCommandView(command, view)) return std::nullopt;
+  return Execute(view, version, limits, rows, meta);
 }
 
-}  // namespace quorate
+bool OnlyDeletes(std::string_view command) {
+  CommandView view;
+  if (!DecodeCommandView(command, view)) return false;
+  const auto is_put = [](const WriteView& write) { return write.value.has_value(); };
+  return view.tag == CommandTag::kDelete ||
+         (!view.writes.empty() && std::ranges::none_of(view.writes, is_put));
+}
+
+}  // namespace quorate::v1

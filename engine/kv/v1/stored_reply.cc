@@ -1,31 +1,18 @@
-#include "engine/kv/v1/translate.h"
+#include "engine/kv/v1/command.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
+#include <vector>
 
 #include "engine/kv/txn_evaluator.h"
 
-namespace quorate {
+namespace quorate::v1 {
 namespace {
 
-std::uint64_t ExpiryOfPut(const PutOp& put, const TxnClock& clock) {
-  return put.ttl.has_time() ? clock.Resolve(put.ttl) : 0;
-}
-
-BatchWrite WriteOf(const PutOp& put, const TxnClock& clock) {
-  const std::uint64_t expiry_ms = ExpiryOfPut(put, clock);
-  if (IsOver(expiry_ms, clock.now_ms)) return {std::string(put.key), std::nullopt};
-  return {std::string(put.key), std::string(put.value), expiry_ms};
-}
-
-std::optional<Condition> ConditionOf(const TxnCompare& compare) {
-  const std::string key(compare.key);
-  if (compare.test == TxnCompare::Test::kAbsent) return Condition{key, std::monostate()};
-  if (compare.relation != Relation::kEqual) return std::nullopt;
-  if (compare.test == TxnCompare::Test::kVersion) return Condition{key, compare.version};
-  if (compare.test == TxnCompare::Test::kValue) return Condition{key, std::string(compare.value)};
-  return std::nullopt;
+// A put that reads nothing; nullptr for any other operation.
+const PutOp* AsPlainPut(const TxnOp& op) {
+  const auto* const put = std::get_if<PutOp>(&op);
+  return put != nullptr && put->ttl.kind != Ttl::Kind::kKeep ? put : nullptr;
 }
 
 // Puts, under at most one compare. If that fails, it may get the version of the compared key.
@@ -42,30 +29,25 @@ bool IsConditionalPut(const Txn& txn) {
          std::ranges::all_of(txn.then, puts) && std::ranges::all_of(txn.otherwise, gets_version);
 }
 
-std::optional<Command> ConditionalPut(const Txn& txn, const TxnClock& clock) {
-  Batch batch;
-  for (const TxnCompare& compare : txn.compares) {
-    std::optional<Condition> condition = ConditionOf(compare);
-    if (!condition) return std::nullopt;
-    batch.conditions.push_back(*std::move(condition));
-  }
-  for (const TxnOp& op : txn.then) {
-    if (const PutOp* const put = AsPlainPut(op)) batch.writes.push_back(WriteOf(*put, clock));
-  }
-  return batch;
+// A delete, an increment, or a put on the condition that its key is absent or has a value.
+bool IsKeyCommand(const Txn& txn) {
+  if (!txn.compares.empty() || txn.then.empty() || txn.then.size() > 2) return false;
+  const TxnOp& first = txn.then.front();
+  if (txn.then.size() == 1)
+    return std::holds_alternative<DeleteOp>(first) || std::holds_alternative<IncrementOp>(first);
+  const auto* const guard = std::get_if<GuardOp>(&first);
+  const PutOp* const put = AsPlainPut(txn.then.back());
+  if (guard == nullptr || put == nullptr || guard->skip != 1) return false;
+  const TxnCompare& compare = guard->compare;
+  return compare.key == put->key &&
+         (compare.test == TxnCompare::Test::kAbsent ||
+          (compare.test == TxnCompare::Test::kValue && compare.relation == Relation::kEqual));
 }
 
-std::optional<Command> GuardedPut(const GuardOp& guard, const PutOp& put, const TxnClock& clock) {
-  const TxnCompare& compare = guard.compare;
-  const std::uint64_t expiry_ms = ExpiryOfPut(put, clock);
-  if (guard.skip != 1 || compare.key != put.key || IsOver(expiry_ms, clock.now_ms))
-    return std::nullopt;
-  if (compare.test == TxnCompare::Test::kAbsent)
-    return PutIfAbsent{std::string(put.key), std::string(put.value), expiry_ms};
-  if (compare.test != TxnCompare::Test::kValue || compare.relation != Relation::kEqual)
-    return std::nullopt;
-  return CasValue{std::string(put.key), std::string(compare.value), std::string(put.value),
-                  expiry_ms};
+Version VersionWrittenBy(const KvReply& reply) {
+  Version version;
+  for (const ReplyRow& row : reply.rows) version = std::max(version, row.version);
+  return version;
 }
 
 OpResult ResultOfVersionGet(const KvReply& reply) {
@@ -90,7 +72,6 @@ TxnResult ResultOfConditionalPut(const Txn& txn, const KvReply& reply) {
   return result;
 }
 
-// Of a guarded put, a delete or an increment.
 std::optional<TxnResult> ResultOfKeyCommand(const Txn& txn, const KvReply& reply) {
   TxnResult result{.revision = reply.revision};
   result.results.resize(txn.then.size());
@@ -119,48 +100,25 @@ bool HasOneResultEach(const Txn& txn, const TxnResult& result) {
 
 }  // namespace
 
-const PutOp* AsPlainPut(const TxnOp& op) {
-  const auto* const put = std::get_if<PutOp>(&op);
-  return put != nullptr && put->ttl.kind != Ttl::Kind::kKeep ? put : nullptr;
-}
-
-std::optional<Command> CommandFor(const Txn& txn, const TxnClock& clock) {
-  if (IsConditionalPut(txn)) return ConditionalPut(txn, clock);
-  if (!txn.compares.empty() || txn.then.empty()) return std::nullopt;
-  const TxnOp& first = txn.then.front();
-  if (txn.then.size() == 2 && std::holds_alternative<GuardOp>(first) &&
-      AsPlainPut(txn.then[1]) != nullptr)
-    return GuardedPut(std::get<GuardOp>(first), std::get<PutOp>(txn.then[1]), clock);
-  if (txn.then.size() != 1) return std::nullopt;
-  if (const auto* const op = std::get_if<DeleteOp>(&first)) return Delete{std::string(op->key)};
-  if (const auto* const op = std::get_if<IncrementOp>(&first))
-    return Increment{std::string(op->key), op->by};
-  return std::nullopt;
-}
-
-Version VersionWrittenBy(const KvReply& reply) {
-  Version version;
-  for (const ReplyRow& row : reply.rows) version = std::max(version, row.version);
-  return version;
-}
-
-std::optional<TxnResult> ResultFromReply(const Txn& txn, const KvReply& reply, ReplySource source) {
+std::optional<TxnResult> ResultOfStoredReply(const Txn& txn, std::string_view bytes) {
+  const absl::StatusOr<KvReply> decoded = DecodeReply(bytes);
+  REQUIRE(decoded.ok());
+  const KvReply& reply = *decoded;
   if (reply.status >= ReplyStatus::kTooBig) return TxnResult{reply.status, reply.revision};
   std::vector<TxnResult> results;
   if (DecodeTxnResults(reply.results, results) && results.size() == 1 &&
       HasOneResultEach(txn, results.front()))
     return std::move(results.front());
   // The head of a batch's reply tells only whether all compares held and nothing was refused.
-  const bool is_of_command = source == ReplySource::kCommand || !reply.rows.empty() ||
-                             reply.status == ReplyStatus::kNotFound;
+  const bool is_of_command = !reply.rows.empty() || reply.status == ReplyStatus::kNotFound;
   // A retry need not repeat the condition of the first attempt.
   const bool had_compare =
       !txn.compares.empty() ||
       (results.size() == 1 && results.front().status == ReplyStatus::kConditionFailed);
   if (IsConditionalPut(txn) && (is_of_command || reply.status == ReplyStatus::kOk || had_compare))
     return ResultOfConditionalPut(txn, reply);
-  if (!is_of_command || !CommandFor(txn, {})) return std::nullopt;
+  if (!is_of_command || !IsKeyCommand(txn)) return std::nullopt;
   return ResultOfKeyCommand(txn, reply);
 }
 
-}  // namespace quorate
+}  // namespace quorate::v1
