@@ -149,7 +149,7 @@ void RemoveFromScript(Script& script, const NodeRemoval& removal, NodeId id) {
   for (ScriptedOutsider& outsider : script.outside) {
     outsider.node = removal.Map(outsider.node);
     removal.Apply(outsider.cut);
-    // Who sees part of a core may starve it once the core is smaller, which would be no error (phases.h).
+    // Who sees part of a core may starve it once the core is smaller, which would be no error (sim/phases/healer.h).
     if (!SeesAllOrNothing(script, outsider)) {
       outsider.dead = true;
       outsider.cut.clear();
