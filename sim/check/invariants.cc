@@ -134,9 +134,6 @@ void Invariants::OnWiped(NodeId id) {
   parts_->standings.OnWiped(id);
 }
 
-void Invariants::OnLivesStored(NodeId id) { parts_->old_disks.OnLivesStored(id); }
-void Invariants::OnLivesLost(NodeId id) { parts_->old_disks.OnLivesLost(id); }
-
 void Invariants::OnDiskCopied(NodeId id) {
   GhostNode& node = parts_->At(id);
   node.copy = node.disk.durable_images();
@@ -223,11 +220,9 @@ void Invariants::OnDiverged(NodeId id, GroupId group) {
   parts_->eras.OnSpoiled(id, group);
 }
 
-bool Invariants::HasDiverged(GroupId group) const {
-  return parts_->snapshots.diverged().contains(group);
-}
-
-bool Invariants::has_any_diverged() const { return !parts_->snapshots.diverged().empty(); }
+const std::set<GroupId>& Invariants::diverged() const { return parts_->snapshots.diverged(); }
+GhostCluster& Invariants::cluster() { return parts_->cluster; }
+OldDiskCheck& Invariants::old_disks() { return parts_->old_disks; }
 Eras& Invariants::eras() { return parts_->eras; }
 EraRowsCheck& Invariants::era_rows() { return parts_->era_rows; }
 ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
@@ -238,55 +233,9 @@ ExpiryCheck& Invariants::expiry() { return parts_->expiry; }
 StepChecks& Invariants::steps() { return parts_->steps; }
 UpgradeCheck& Invariants::upgrade() { return parts_->upgrade; }
 
-Index Invariants::committed(GroupId group) const {
-  const auto slot = parts_->cluster.FindSlot(group);
-  return slot ? parts_->cluster.ghost(*slot).committed() : Index();
-}
-
-bool Invariants::MayHoldDurably(NodeId id, GroupId group, Index index) {
-  const GhostReplica& replica = parts_->At(id, group);
-  if (replica.node.wiped || replica.ghost.dropped) return true;
-  const GhostEntry* entry = replica.ghost.Committed(index);
-  const auto holds = [&](const GroupImage& image) {
-    return index <= image.start().entry.index ||
-           (index <= image.last() && (entry == nullptr || image.PrefixAt(index) == entry->prefix));
-  };
-  return holds(replica.durable()) ||
-         std::ranges::any_of(replica.forgotten, holds, &ForgottenLog::image);
-}
-
-bool Invariants::IsRecovering(NodeId id, GroupId group) {
-  return parts_->cluster.FindSlot(group) && parts_->At(id, group).IsRecovering();
-}
-
-const NodeSet& Invariants::UnnoticedRollbacks() const { return parts_->old_disks.unnoticed(); }
-
-bool Invariants::HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory) {
-  return parts_->old_disks.HasHeardSinceCopy(peer, node, memory);
-}
-
 Index Invariants::map_durable(NodeId id, GroupId group) const {
   if (!parts_->cluster.FindSlot(group)) return Index();
   return parts_->snapshots.Durable(parts_->At(id, group));
-}
-
-std::optional<Generation> Invariants::generation(NodeId id, GroupId group) {
-  if (!parts_->cluster.FindSlot(group)) return std::nullopt;
-  const GroupImage& image = parts_->At(id, group).written();
-  return image.exists ? std::optional(image.start().generation) : std::nullopt;
-}
-
-std::optional<Term> Invariants::term(NodeId id, GroupId group, Index index) {
-  if (!parts_->cluster.FindSlot(group)) return std::nullopt;
-  return parts_->At(id, group).written().TermAt(index);
-}
-
-Term Invariants::WithoutSkips(GroupId group, Term term) const {
-  const auto slot = parts_->cluster.FindSlot(group);
-  if (!slot) return term;
-  const std::set<Term>& terms = parts_->cluster.ghost(*slot).terms;
-  return Term(static_cast<std::uint64_t>(
-      std::distance(terms.upper_bound(Term()), terms.upper_bound(term))));
 }
 
 NodeId Invariants::latest_leader(GroupId group) const {

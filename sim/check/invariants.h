@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 
@@ -29,7 +30,9 @@ class Dates;
 class EraRowsCheck;
 class Eras;
 class ExpiryCheck;
+class GhostCluster;
 class LateWriteCheck;
+class OldDiskCheck;
 class OwnWritesCheck;
 class StepChecks;
 class UpgradeCheck;
@@ -64,9 +67,6 @@ class Invariants {
   void OnCrash(NodeId node, PersistSeq surviving);
   // The whole store was lost. What the node promised stays promised.
   void OnWiped(NodeId node);
-  // The node has written DATA/lives, or its crash has lost the last such write.
-  void OnLivesStored(NodeId node);
-  void OnLivesLost(NodeId node);
   // What is durable was copied.
   void OnDiskCopied(NodeId node);
   // The stopped node's whole disk is that copy again. Its origin logs are told to `eras()`.
@@ -104,8 +104,8 @@ class Invariants {
 
   // A stray row was added to the node's strong state (sim/machine/divergence.h).
   void OnDiverged(NodeId node, GroupId group);
-  bool HasDiverged(GroupId group) const;
-  bool has_any_diverged() const;
+  // The groups in which that has happened.
+  const std::set<GroupId>& diverged() const;
   // These checkers have hooks of their own.
   Eras& eras();
   EraRowsCheck& era_rows();
@@ -116,33 +116,19 @@ class Invariants {
   ExpiryCheck& expiry();
   StepChecks& steps();
   UpgradeCheck& upgrade();
+  OldDiskCheck& old_disks();
 
   // ---- the same on plain views, for tests -------------------------------------------------------------
   void OnStepViews(NodeId node, std::span<const GroupView> touched, const NodeView& whole,
                    const Input* input, const Effects& effects);
 
   // ---- what was seen ----------------------------------------------------------------------------------
-  // The greatest index known to be committed in the group; 0 if none.
-  Index committed(GroupId group) const;
-  // Whether the node's disk holds the committed entry or a later snapshot, or did before a restore. True if its disk
-  // was wiped, or the namespace dropped.
-  bool MayHoldDurably(NodeId node, GroupId group, Index index);
-  // Whether the node was restored, and has since written no committed entry of the group that is newer than the restore.
-  bool IsRecovering(NodeId node, GroupId group);
-  // The nodes that were restored, and have not noticed that yet.
-  const NodeSet& UnnoticedRollbacks() const;
-  // Whether `peer` remembers a write that the copy of the node's disk lacks.
-  bool HasHeardSinceCopy(NodeId peer, NodeId node, Memory memory);
+  // What the nodes have written and committed.
+  GhostCluster& cluster();
   // How much of the map is durable at the node, as it was told; 0 if nothing was.
   Index map_durable(NodeId node, GroupId group) const;
-  // The generation of the group in the node's log, as it was written last; nullopt: it holds no such group.
-  std::optional<Generation> generation(NodeId node, GroupId group);
-  // The term of an entry in the node's log, as it was written last; nullopt: there is none.
-  std::optional<Term> term(NodeId node, GroupId group, Index index);
   // The leader of the highest term so far; 0 = nobody.
   NodeId latest_leader(GroupId group) const;
-  // What `term` would be if no candidate had skipped any.
-  Term WithoutSkips(GroupId group, Term term) const;
 
  private:
   struct Parts;

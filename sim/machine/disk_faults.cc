@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/invariants/old_disks.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
 #include "storage/keys.h"
@@ -124,7 +125,7 @@ void DiskFaults::TakeImage(const Replica* replica) {
             .lives = lives_.content(),
             .applied = std::move(applied),
             .is_intact = HasLostOnly(Loss::kNothing) && (IsIntact() || !Is(Hurt::kDamaged)) &&
-                         !disk_.has_lied() && !shared_.invariants.has_any_diverged() &&
+                         !disk_.has_lied() && shared_.invariants.diverged().empty() &&
                          std::ranges::none_of(shared_.members.groups(), is_spoiled),
             .needs_repair = needs_repair,
             .marks = marks_,
@@ -202,7 +203,7 @@ const Lives& DiskFaults::ReadLives() {
 
 void DiskFaults::StoreLives(Lives lives) {
   lives_.Store(std::move(lives));
-  shared_.Watch([&](Invariants& watch) { watch.OnLivesStored(id_); });
+  shared_.Watch([&](Invariants& watch) { watch.old_disks().OnLivesStored(id_); });
 }
 
 void DiskFaults::PrepareBoot(Recovered& recovered, Options& options) {
@@ -212,7 +213,7 @@ void DiskFaults::PrepareBoot(Recovered& recovered, Options& options) {
     group.is_contradicted = marks_.contradicted.contains(group.group);
   if (Is(Hurt::kRecovering) && !marks_.is_copy && !shared_.config.has_weaker_promise() &&
       !recovered.groups.back().hard.is_recovering &&
-      Contains(shared_.invariants.UnnoticedRollbacks(), id_))
+      Contains(shared_.invariants.old_disks().unnoticed(), id_))
     options.start_wait = kUnlimitedWait;
 }
 
@@ -277,7 +278,7 @@ PersistSeq DiskFaults::Crash(const SimLog& log, const std::optional<Kept>& keep)
   // Only a power failure loses anything that was written.
   if (kept.log < disk_.log.unsynced() || kept.map < disk_.map.unsynced()) {
     lives_.LoseLastUpdate();
-    shared_.Watch([&](Invariants& watch) { watch.OnLivesLost(id_); });
+    shared_.Watch([&](Invariants& watch) { watch.old_disks().OnLivesLost(id_); });
   }
   CrashDisk(kept);
   const PersistSeq surviving = log.SeqOfBatch(disk_.log.durable());

@@ -7,6 +7,7 @@
 #include "sim/check/conflicts.h"
 #include "sim/check/dates.h"
 #include "sim/check/era_rows.h"
+#include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/steps/step_checks.h"
 #include "sim/check/upgrade.h"
@@ -305,8 +306,9 @@ void StepObserver::ReportCatalogue() {
   // What came and was committed in one frame is applied before the checkers have it in their image of the log.
   const auto term = [&](Index index) {
     const auto appended = system_appended_.find(index);
-    return appended == system_appended_.end() ? shared_.invariants.term(id_, kSystemGroup, index)
-                                              : appended->second;
+    return appended == system_appended_.end()
+               ? shared_.invariants.cluster().WrittenTerm(id_, kSystemGroup, index)
+               : appended->second;
   };
   shared_.catalogue.OnApplied(id_, applied, replica().catalogue(), term);
   for (const NodeId lost : shared_.catalogue.model().lost())
@@ -377,7 +379,7 @@ Index StepObserver::AppliedOfCatalogue() const {
 
 Digest DigestWithoutStrayRows(const Shared& shared, const SimDisk& disk,
                               const StateMachine& state) {
-  if (!shared.invariants.HasDiverged(state.space().group)) return state.digest();
+  if (!shared.invariants.diverged().contains(state.space().group)) return state.digest();
   return Digest{state.digest().value - DigestOfStrayRows(disk.map, state.space())};
 }
 

@@ -205,7 +205,7 @@ std::optional<std::string> Convergence::DivergedEventualReplica(GroupId group,
 // A strong replica that the core can outvote has to be repaired.
 std::optional<std::string> Convergence::DivergedStrongReplica(GroupId group,
                                                               const Configuration& members) const {
-  if (!shared_.invariants.HasDiverged(group)) return std::nullopt;
+  if (!shared_.invariants.diverged().contains(group)) return std::nullopt;
   std::vector<ReplicaOnDisk> replicas;
   for (const NodeId node : core_.nodes()) {
     const Replica& replica = *core_.At(node).replica();

@@ -9,6 +9,7 @@
 #include "engine/service/context.h"
 #include "sim/check/conflicts.h"
 #include "sim/check/eras.h"
+#include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/leftovers.h"
 #include "sim/client/key_operations.h"
@@ -157,7 +158,8 @@ void FinalScan::ScanStores(const Machine& machine) {
   shared_.edges.OnStores(machine.id(), LeftOver(disk.log.rows(), map, [&](GroupId group) {
                            return shared_.catalogue.IsGone(group)
                                       ? std::nullopt
-                                      : shared_.invariants.generation(machine.id(), group);
+                                      : shared_.invariants.cluster().WrittenGeneration(machine.id(),
+                                                                                       group);
                          }));
 }
 
@@ -173,7 +175,7 @@ bool FinalScan::IsWhole(GroupId group) const {
   const auto is_spoiled = [&](NodeId node) {
     return shared_.invariants.eras().IsSpoiled(node, group);
   };
-  return !shared_.invariants.HasDiverged(group) &&
+  return !shared_.invariants.diverged().contains(group) &&
          std::ranges::none_of(core_.nodes(), is_spoiled) &&
          std::ranges::all_of(machines_, is_healthy_or_gone);
 }

@@ -91,7 +91,7 @@ std::vector<NodeId> Healer::ChooseCore() {
   }
   // A repair may need any node's copy, and a program's check must see the eventual writes of every node.
   if (shared_.has_repairable_damage || shared_.has_restored_origins ||
-      shared_.invariants.has_any_diverged() || !HoldQuorums(able) || shared_.config.has_programs())
+      !shared_.invariants.diverged().empty() || !HoldQuorums(able) || shared_.config.has_programs())
     return able;
   if (shared_.config.script) return ScriptedCore(able);
   for (std::size_t i = able.size(); i > 1; --i) {

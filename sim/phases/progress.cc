@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sim/check/eras.h"
+#include "sim/check/invariants/ghost_cluster.h"
 #include "sim/phases/core.h"
 
 namespace quorate::sim {
@@ -160,7 +161,7 @@ void ProgressMonitor::CheckQuorums(const Soundness& sound) {
       continue;
     }
     if (!shared_.members.MayBeMember(kDefaultNamespace, machine->id())) continue;
-    node.term = shared_.invariants.WithoutSkips(kDefaultNamespace, raft->term());
+    node.term = shared_.invariants.cluster().WithoutSkips(kDefaultNamespace, raft->term());
     node.last = raft->log().last();
     node.applied = raft->applied();
     node.hung = machine->disk().StalledUntil(StorePart::kLog) > shared_.now();

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
 
@@ -45,7 +46,7 @@ std::optional<std::string> RepairProgress::MissingRecovery() const {
       // Only a watermark or a new entry ends the unlimited wait of a rolled-back node in an eventual namespace.
       if (raft != nullptr && raft->recovery().is_waiting() && raft->mode().mode == Mode::kEventual)
         continue;
-      if (shared_.invariants.IsRecovering(node, group) ||
+      if (shared_.invariants.cluster().IsRecovering(node, group) ||
           (raft != nullptr && raft->recovery().may_have_forgotten()))
         return absl::StrCat(NodeName(node), " is still recovering in group ", group.value());
     }

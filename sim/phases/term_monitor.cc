@@ -1,5 +1,7 @@
 #include "sim/phases/term_monitor.h"
 
+#include "sim/check/invariants/ghost_cluster.h"
+
 namespace quorate::sim {
 
 void TermMonitor::Start() {
@@ -10,7 +12,7 @@ void TermMonitor::Start() {
 void TermMonitor::RecordSplitVotes() {
   for (const auto& [group, term] : core_.Terms()) {
     Term& led = led_terms_.try_emplace(group, term).first->second;
-    const Invariants& seen = shared_.invariants;
+    const GhostCluster& seen = shared_.invariants.cluster();
     if (seen.WithoutSkips(group, term) > Next(seen.WithoutSkips(group, led)))
       shared_.split_vote_at[group] = shared_.now();
     const Machine* const leader = FindLeader(machines_, group);
@@ -22,11 +24,12 @@ void TermMonitor::CheckTerms() {
   for (const auto& [group, after] : core_.Terms()) {
     const auto before = first_terms_.find(group);
     if (before == first_terms_.end()) continue;
-    shared_.edges.OnTermSpan({.group = group,
-                              .before = shared_.invariants.WithoutSkips(group, before->second),
-                              .after = shared_.invariants.WithoutSkips(group, after),
-                              .span = shared_.now() - started_ns_,
-                              .patience = shared_.config.cluster.options.election_timeout_max.ns});
+    shared_.edges.OnTermSpan(
+        {.group = group,
+         .before = shared_.invariants.cluster().WithoutSkips(group, before->second),
+         .after = shared_.invariants.cluster().WithoutSkips(group, after),
+         .span = shared_.now() - started_ns_,
+         .patience = shared_.config.cluster.options.election_timeout_max.ns});
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "engine/base/match.h"
 #include "sim/check/eras.h"
+#include "sim/check/invariants/old_disks.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -136,7 +137,7 @@ void FaultModel::OnAnswered(const ChangeMembers& change) {
 
 NodeSet FaultModel::Unprotected() const {
   NodeSet nodes;
-  for (const NodeId node : invariants_.UnnoticedRollbacks()) {
+  for (const NodeId node : invariants_.old_disks().unnoticed()) {
     if (Contains(record_.need_witnesses, node)) nodes.push_back(node);
   }
   return nodes;
@@ -151,8 +152,8 @@ bool FaultModel::IsNoticed(const risk::Rollback& rollback, const Outlook& outloo
   return std::ranges::all_of(voters, [&](NodeId voter) {
     const Disk& disk = outlook.disks.at(voter);
     return voter == rollback.node || disk.is_lost ||
-           invariants_.HasHeardSinceCopy(voter, rollback.node,
-                                         disk.is_running ? Memory::kProcess : Memory::kDisk);
+           invariants_.old_disks().HasHeardSinceCopy(
+               voter, rollback.node, disk.is_running ? Memory::kProcess : Memory::kDisk);
   });
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/check/dates.h"
+#include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
 
@@ -75,8 +76,7 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
           {.nodes = nodes,
            .kv = run_config.cluster.options.kv,
            .limits = LimitsOf(run_config.cluster.service),
-           .holds = [this](NodeId node, GroupId group,
-                           Index index) { return invariants.MayHoldDurably(node, group, index); },
+           .holds = [this](auto... args) { return invariants.cluster().MayHoldDurably(args...); },
            .request_timeout = run_config.cluster.options.request_timeout,
            .election_timeout = run_config.cluster.options.election_timeout_max,
            .late = &invariants.late_writes(),

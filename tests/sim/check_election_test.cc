@@ -1,4 +1,5 @@
 // tests/sim/check_election_test.cc — checkers of terms, votes and leaders: what they refuse, what they let pass.
+#include "sim/check/invariants/ghost_cluster.h"
 #include "tests/sim/check_fixture.h"
 
 namespace quorate::sim::check_election_test {
@@ -13,7 +14,7 @@ TEST(ElectionChecks, ACorrectElectionPasses) {
   play.Commit(2, 2);
   EXPECT_CLEAN(play);
   EXPECT_EQ(play.invariants().latest_leader(kGroup), NodeId(2));
-  EXPECT_EQ(play.invariants().committed(kGroup), Index(2));
+  EXPECT_EQ(play.invariants().cluster().Committed(kGroup), Index(2));
   for (const Check check :
        {Check::kOneLeaderATerm, Check::kOneVoteATerm, Check::kRoles, Check::kLeaderCompleteness,
         Check::kCommittedOnQuorum, Check::kMatchIsDurable, Check::kDurableBeforeReply}) {

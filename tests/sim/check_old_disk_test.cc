@@ -1,4 +1,5 @@
 // The checks of a node that returns with an old copy of its disk.
+#include "sim/check/invariants/old_disks.h"
 #include "tests/sim/check_fixture.h"
 
 namespace quorate::sim::check_old_disk_test {
@@ -101,7 +102,7 @@ TEST(OldDiskChecks, ALinkWithAPeerThatHasHeardTheNodeWaitsForADurableNotice) {
     if (progress >= 2) story.Durable(kRestored);
     story.Link(kRestored, 2);
     EXPECT_VIOLATES(story, progress < 2 ? "OLD-1" : "nothing");
-    EXPECT_EQ(story.invariants().UnnoticedRollbacks().empty(), progress >= 2);
+    EXPECT_EQ(story.invariants().old_disks().unnoticed().empty(), progress >= 2);
   }
 }
 
@@ -120,23 +121,25 @@ TEST(OldDiskChecks, APeerThatHasNotHeardTheNodeCannotRevealTheRestore) {
   story.Restore();
   story.Link(kRestored, 2);
   EXPECT_CLEAN(story);
-  EXPECT_TRUE(story.invariants().HasHeardSinceCopy(NodeId(1), NodeId(kRestored), Memory::kProcess));
-  EXPECT_FALSE(
-      story.invariants().HasHeardSinceCopy(NodeId(2), NodeId(kRestored), Memory::kProcess));
+  EXPECT_TRUE(story.invariants().old_disks().HasHeardSinceCopy(NodeId(1), NodeId(kRestored),
+                                                               Memory::kProcess));
+  EXPECT_FALSE(story.invariants().old_disks().HasHeardSinceCopy(NodeId(2), NodeId(kRestored),
+                                                                Memory::kProcess));
 }
 
 TEST(OldDiskChecks, APeerRemembersAcrossACrashOnlyWhatItHasStored) {
   for (const auto& [stores, loses] : {std::pair(false, false), {true, false}, {true, true}}) {
     Story story;
     story.WriteAndBeHeardBy(2);
-    if (stores) story.invariants().OnLivesStored(NodeId(2));
-    if (loses) story.invariants().OnLivesLost(NodeId(2));
+    if (stores) story.invariants().old_disks().OnLivesStored(NodeId(2));
+    if (loses) story.invariants().old_disks().OnLivesLost(NodeId(2));
     story.Restart(2);
     story.Restore();
     story.Link(kRestored, 2);
     const bool remembers = stores && !loses;
     EXPECT_VIOLATES(story, remembers ? "OLD-1" : "nothing");
-    EXPECT_EQ(story.invariants().HasHeardSinceCopy(NodeId(2), NodeId(kRestored), Memory::kDisk),
+    EXPECT_EQ(story.invariants().old_disks().HasHeardSinceCopy(NodeId(2), NodeId(kRestored),
+                                                               Memory::kDisk),
               remembers);
   }
 }

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "sim/check/invariants/ghost_cluster.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/schedule.h"
 #include "sim/shared/members.h"
@@ -165,7 +166,7 @@ TEST(ChangeOfMembers, WhoWasPutOutMayBeLeftBehindAndServesNobody) {
     const Machine& out = *run.world.machines()[4];
     if (!out.serving()) continue;
     EXPECT_LT(out.replica()->group(kDefaultNamespace)->commit(),
-              run.world.shared().invariants.committed(kDefaultNamespace));
+              run.world.shared().invariants.cluster().Committed(kDefaultNamespace));
   }
 }
 

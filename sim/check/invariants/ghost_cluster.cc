@@ -1,6 +1,8 @@
 #include "sim/check/invariants/ghost_cluster.h"
 
 #include <algorithm>
+#include <iterator>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 
@@ -129,6 +131,46 @@ void GhostCluster::ForgetCompacted(std::uint32_t slot) {
     least = std::min(least, (*node->copy)[slot].start().entry.index);
   }
   ghosts_[slot].ForgetBelow(least);
+}
+
+Index GhostCluster::Committed(GroupId group) const {
+  const auto slot = FindSlot(group);
+  return slot ? ghost(*slot).committed() : Index();
+}
+
+bool GhostCluster::MayHoldDurably(NodeId id, GroupId group, Index index) {
+  const GhostReplica& replica = Node(id).ReplicaOf(group);
+  if (replica.node.wiped || replica.ghost.dropped) return true;
+  const GhostEntry* entry = replica.ghost.Committed(index);
+  const auto holds = [&](const GroupImage& image) {
+    return index <= image.start().entry.index ||
+           (index <= image.last() && (entry == nullptr || image.PrefixAt(index) == entry->prefix));
+  };
+  return holds(replica.durable()) ||
+         std::ranges::any_of(replica.forgotten, holds, &ForgottenLog::image);
+}
+
+bool GhostCluster::IsRecovering(NodeId id, GroupId group) {
+  return FindSlot(group) && Node(id).ReplicaOf(group).IsRecovering();
+}
+
+std::optional<Generation> GhostCluster::WrittenGeneration(NodeId id, GroupId group) {
+  if (!FindSlot(group)) return std::nullopt;
+  const GroupImage& image = Node(id).ReplicaOf(group).written();
+  return image.exists ? std::optional(image.start().generation) : std::nullopt;
+}
+
+std::optional<Term> GhostCluster::WrittenTerm(NodeId id, GroupId group, Index index) {
+  if (!FindSlot(group)) return std::nullopt;
+  return Node(id).ReplicaOf(group).written().TermAt(index);
+}
+
+Term GhostCluster::WithoutSkips(GroupId group, Term term) const {
+  const auto slot = FindSlot(group);
+  if (!slot) return term;
+  const std::set<Term>& terms = ghost(*slot).terms;
+  return Term(static_cast<std::uint64_t>(
+      std::distance(terms.upper_bound(Term()), terms.upper_bound(term))));
 }
 
 void GhostCluster::AddNode() {

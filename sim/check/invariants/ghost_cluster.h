@@ -112,6 +112,20 @@ class GhostCluster {
   // Frees the entries that every node has compacted, in the copy of its disk too.
   void ForgetCompacted(std::uint32_t slot);
 
+  // The greatest index known to be committed in the group; 0 if none.
+  Index Committed(GroupId group) const;
+  // Whether the node's disk holds the committed entry or a later snapshot, or did before a restore. True if its disk
+  // was wiped, or the namespace dropped.
+  bool MayHoldDurably(NodeId id, GroupId group, Index index);
+  // Whether the node was restored, and has since written no committed entry of the group that is newer than the restore.
+  bool IsRecovering(NodeId id, GroupId group);
+  // The generation of the group in the node's log, as it was written last; nullopt: it holds no such group.
+  std::optional<Generation> WrittenGeneration(NodeId id, GroupId group);
+  // The term of an entry in the node's log, as it was written last; nullopt: there is none.
+  std::optional<Term> WrittenTerm(NodeId id, GroupId group, Index index);
+  // What `term` would be if no candidate had skipped any.
+  Term WithoutSkips(GroupId group, Term term) const;
+
   std::int64_t now_ns = 0;  // true time
 
  private:

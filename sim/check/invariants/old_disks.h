@@ -19,6 +19,7 @@ class OldDiskCheck {
   FrameLabel LabelOf(const GhostNode& sender, NodeId receiver);
   // Before the node's links have accepted or dropped the frame.
   void OnFrameCame(NodeId node, const FrameLabel& label) { nodes_[node.value()].came = label; }
+  // The node has written DATA/lives.
   void OnLivesStored(NodeId node);
   // A crash has lost the last update.
   void OnLivesLost(NodeId node);
