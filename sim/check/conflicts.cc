@@ -10,7 +10,7 @@ namespace {
 
 // A write is made after its parent, so one pass finds all ancestors. Two boots of a node can give one version to different
 // writes, and a parent is known only by its version: then every possible line must lead to `ancestor`.
-bool DescendsFrom(const std::vector<Eras::Write>& writes, const Version& version,
+bool DescendsFrom(const std::vector<CreatedWrite>& writes, const Version& version,
                   const Version& ancestor) {
   std::map<Version, bool> is_found{{version, false}};
   for (auto write = writes.rbegin(); write != writes.rend(); ++write) {
@@ -57,14 +57,14 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
   RowView record;
   bool is_real = DecodeTombstoneKey(change.key, lost, name) && DecodeRow(stored, record);
   const std::string key(name);
-  const auto* const all = eras_.WritesOf({group, record.version.era});
+  const auto* const all = eras_.history.WritesOf({group, record.version.era});
   if (is_real && all == nullptr) return;
   is_real =
       is_real && all->contains(key) && lost.era == record.version.era && lost < record.version;
   if (is_real) {
-    const std::vector<Eras::Write>& writes = all->at(key);
+    const std::vector<CreatedWrite>& writes = all->at(key);
     const auto has_write = [&](const Version& version, bool is_delete) {
-      return std::ranges::any_of(writes, [&](const Eras::Write& one) {
+      return std::ranges::any_of(writes, [&](const CreatedWrite& one) {
         return one.version == version && !one.value == is_delete;
       });
     };
@@ -99,12 +99,12 @@ bool ConflictCheck::MayOverflow(GroupId group) const {
   std::size_t records = 0;
   std::size_t bytes = 0;
   for (const auto& [era, merged] : merged_) {
-    const auto* const all = era.group == group ? eras_.WritesOf(era) : nullptr;
+    const auto* const all = era.group == group ? eras_.history.WritesOf(era) : nullptr;
     if (all == nullptr) continue;
     for (const auto& [key, writes] : *all) {
       if (writes.size() < 2) continue;
       records += writes.size() - 1;
-      for (const Eras::Write& write : writes)
+      for (const CreatedWrite& write : writes)
         bytes += kMaxOverheadBytes + key.size() + (write.value ? write.value->size() : 0);
     }
   }
@@ -113,7 +113,7 @@ bool ConflictCheck::MayOverflow(GroupId group) const {
 
 void ConflictCheck::OnEnd() {
   for (const auto& [era, merged] : merged_) {
-    const auto* const all = eras_.WritesOf(era);
+    const auto* const all = eras_.history.WritesOf(era);
     if (all == nullptr || MayOverflow(era.group)) continue;
     for (const auto& [key, writes] : *all) CheckLosers(era, key, writes);
   }
@@ -122,13 +122,13 @@ void ConflictCheck::OnEnd() {
 // A delete or an expired value may have been collected before the next write. After restarts, every replica may have merged
 // a write together with its origin's next one, which has seen it.
 void ConflictCheck::CheckLosers(EraId era, const std::string& key,
-                                const std::vector<Eras::Write>& writes) {
+                                const std::vector<CreatedWrite>& writes) {
   const VersionVector& merged = merged_.at(era);
   std::set<Version> excused;
   std::map<std::uint16_t, Version> last_of_origin;
   Version winner;
   Version last_without_seen;
-  for (const Eras::Write& write : writes) {
+  for (const CreatedWrite& write : writes) {
     excused.insert(write.replaced);
     if (!write.value || write.expiry_ms != 0) excused.insert(write.version);
     if (write.seen.empty()) last_without_seen = std::max(last_without_seen, write.version);
@@ -136,16 +136,16 @@ void ConflictCheck::CheckLosers(EraId era, const std::string& key,
     if (has_restarted_ && write.is_put())
       excused.insert(std::exchange(last_of_origin[write.version.origin], write.version));
   }
-  for (const Eras::Write& write : writes) {
+  for (const CreatedWrite& write : writes) {
     if (!write.is_put() || !merged.Holds(write.dot) || write.version <= last_without_seen ||
         write.version == winner || excused.contains(write.version))
       continue;
     // A node's write counts as having seen its earlier ones, even if it has not noticed that it has forgotten them.
-    const auto hides = [&](const Eras::Write& other) {
+    const auto hides = [&](const CreatedWrite& other) {
       return other.version > write.version && other.dot.origin != write.dot.origin &&
              other.dot.origin.origin == write.dot.origin.origin;
     };
-    if (eras_.IsOfUnawareNode(era, write.dot.origin) && std::ranges::any_of(writes, hides))
+    if (eras_.history.IsOfUnawareNode(era, write.dot.origin) && std::ranges::any_of(writes, hides))
       continue;
     const bool is_recorded = recorded_[era.group].contains(TombstoneKey(write.version, key));
     verdicts_.Expect(Check::kConflictIsListed, is_recorded, [&] {

@@ -12,13 +12,14 @@
 
 #include "engine/map_port.h"
 #include "engine/options.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 
 namespace quorate::sim {
 
 class ConflictCheck {
  public:
-  ConflictCheck(Verdicts& verdicts, const Eras& eras, const KvLimits& limits = kDefaultKvLimits)
+  ConflictCheck(Verdicts& verdicts, const EraRecord& eras,
+                const KvLimits& limits = kDefaultKvLimits)
       : verdicts_(verdicts),
         eras_(eras),
         max_records_(limits.max_conflict_records),
@@ -47,10 +48,10 @@ class ConflictCheck {
 
   void CheckRecord(NodeId node, GroupId group, const MapChange& change);
   bool MayOverflow(GroupId group) const;
-  void CheckLosers(EraId era, const std::string& key, const std::vector<Eras::Write>& writes);
+  void CheckLosers(EraId era, const std::string& key, const std::vector<CreatedWrite>& writes);
 
   Verdicts& verdicts_;
-  const Eras& eras_;
+  const EraRecord& eras_;
   std::size_t max_records_;
   std::size_t max_bytes_;
   bool has_restarted_ = false;  // any node

@@ -56,8 +56,8 @@ bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
 
 }  // namespace
 
-ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
-                                 Cluster cluster)
+ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial,
+                                 const EraRecord& eras, Cluster cluster)
     : verdicts_(verdicts),
       serial_(serial),
       eras_(eras),
@@ -300,8 +300,8 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
     is_in_order = a.index <= b.index && !saw_later_write;
   } else if (a.is_eventual && b.dot == OriginAt{}) {
     const VersionVector owed = a.dot != OriginAt{} ? VectorOf(a.dot) : a.seen;
-    is_in_order = b.seen.Covers(owed) || !eras_.IsTracked({later.submitted.group, a.era}) ||
-                  b.seen.Covers(eras_.StillThere({later.submitted.group, a.era}, owed));
+    is_in_order = b.seen.Covers(owed) || !eras_.history.IsTracked({later.submitted.group, a.era}) ||
+                  b.seen.Covers(eras_.holders.Surviving({later.submitted.group, a.era}, owed));
   } else if (a.is_eventual && a.dot == OriginAt{}) {
     is_in_order = !a.seen.Holds(b.dot);
   } else if (a.is_eventual) {
@@ -331,11 +331,11 @@ bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& wri
   if (write.by_fallback) return holds_verdict();
   if (!write.is_eventual) return cluster_.holds(node, group, write.index);
   const EraId era{group, write.era};
-  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, write.dot)) return true;
-  for (const Eras::Owed& owed : eras_.OutsideCut(era)) {
+  if (!eras_.history.IsTracked(era) || eras_.disks.HoldsOrLost(node, era, write.dot)) return true;
+  for (const OwedEntry& owed : eras_.holders.OutsideCut(era)) {
     if (owed.dot == write.dot) return holds_verdict();
   }
-  const std::optional<Index> end = eras_.EndOf(era);
+  const std::optional<Index> end = eras_.history.At(era).ended;
   return end && cluster_.holds(node, group, *end);
 }
 

@@ -41,7 +41,7 @@ class ConnectionCheck {
     LateWriteCheck* late = nullptr;
     OwnWritesCheck* own_writes = nullptr;
   };
-  ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
+  ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const EraRecord& eras,
                   Cluster cluster);
 
   // `client` identifies a connection, which begins with its first request.
@@ -94,7 +94,7 @@ class ConnectionCheck {
 
   Verdicts& verdicts_;
   const SerialChecker& serial_;
-  const Eras& eras_;
+  const EraRecord& eras_;
   const Cluster cluster_;
   WriteLedger ledger_;
   ResultCheck results_;

@@ -15,7 +15,7 @@
 #include <optional>
 
 #include "engine/raft/types.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {

@@ -11,7 +11,7 @@ namespace quorate::sim {
 namespace {
 
 // nullptr: nothing is wrong. `stored` is empty if the key has no row.
-const char* FaultOfRow(const std::string& key, std::string_view stored, const Eras::Write& write,
+const char* FaultOfRow(const std::string& key, std::string_view stored, const CreatedWrite& write,
                        const EraRowsCheck::Cleanup& cleanup) {
   const bool is_inherited = write.dot == OriginAt{};
   const bool is_stripped =
@@ -71,12 +71,12 @@ void EraRowsCheck::OnState(NodeId node, EraId era, const State& state) {
     };
     return absl::StrCat(where(), "reports ", text(state.reported), ", but has ", text(counts));
   });
-  const auto* const all = eras_.WritesOf(era);
-  if (all == nullptr || eras_.IsSpoiled(node, era.group) || eras_.IsLost(node)) return;
+  const auto* const all = eras_.history.WritesOf(era);
+  if (all == nullptr || eras_.planted.MayBeAt(node, era.group) || eras_.disks.IsLost(node)) return;
   const Cleanup cleanup = CleanupAt(era, state.applied);
+  const RecordedEra& recorded = eras_.history.At(era);
   for (const auto& writes : *all) {
-    const Eras::Write* const latest =
-        eras_.LatestAt(era, state.merged, state.applied, writes.first);
+    const CreatedWrite* const latest = recorded.LatestWrite(writes, state.merged, state.applied);
     // Without a version, it had expired before the era began.
     if (latest == nullptr || latest->version == Version{}) continue;
     const auto row = state.rows.find(writes.first);

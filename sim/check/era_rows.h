@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 
 namespace quorate::sim {
 
@@ -31,7 +31,7 @@ class EraRowsCheck {
     std::string stripped = {};
   };
 
-  EraRowsCheck(Verdicts& verdicts, const Eras& eras) : verdicts_(verdicts), eras_(eras) {}
+  EraRowsCheck(Verdicts& verdicts, const EraRecord& eras) : verdicts_(verdicts), eras_(eras) {}
 
   // `mode`: that of the committed log at this entry.
   void OnCommitted(GroupId group, const ModeState& mode, Index index, const Entry& entry);
@@ -41,7 +41,7 @@ class EraRowsCheck {
   Cleanup CleanupAt(EraId era, Index index);
 
   Verdicts& verdicts_;
-  const Eras& eras_;
+  const EraRecord& eras_;
   std::map<EraId, std::map<Index, Cleanup>> cleanups_;
 };
 

@@ -15,13 +15,13 @@ namespace quorate::sim {
 struct Invariants::Parts : Checkers {
   Parts(Verdicts& verdicts, const Options& options)
       : Checkers(verdicts, options),
-        era_rows(verdicts, eras),
-        conflicts(verdicts, eras, options.kv),
-        late_writes(verdicts, eras),
+        era_rows(verdicts, eras.record),
+        conflicts(verdicts, eras.record, options.kv),
+        late_writes(verdicts, eras.record),
         fallback_contents(verdicts, late_writes.fallback()),
         own_writes(verdicts, late_writes),
         expiry(verdicts, options.era.clock.bound),
-        steps(verdicts, eras),
+        steps(verdicts, eras.record),
         timestamp_lag(verdicts, options.era.clock.bound),
         upgrade(verdicts) {}
   GhostNode& At(NodeId id) { return cluster.Node(id); }
@@ -149,7 +149,7 @@ void Invariants::OnDiskRestored(NodeId id, RestoreKind kind) {
 }
 
 void Invariants::OnOriginsRestored(NodeId id) {
-  parts_->eras.OnActedUnaware(id);
+  parts_->eras.record.history.OnActedUnaware(id);
   parts_->standings.OnWiped(id);
   parts_->expiry.OnRestored(id);
 }
@@ -199,7 +199,7 @@ FrameLabel Invariants::LabelOf(NodeId from, NodeId to) {
 }
 
 void Invariants::OnReplyLeft(NodeId id, RequestId request, const Outcome& outcome) {
-  parts_->eras.OnReply(id, request, outcome);
+  parts_->eras.clients.OnReply(id, request, outcome);
   parts_->fallback_contents.OnReply(
       id, request, outcome, [this](GroupId group) { return parts_->late_writes.ModelOf(group); });
   parts_->own_writes.OnReply(id, request);
@@ -217,13 +217,13 @@ void Invariants::OnMachineSeen(NodeId id, GroupId group, EntryId applied, Digest
 
 void Invariants::OnDiverged(NodeId id, GroupId group) {
   parts_->snapshots.OnDiverged(group);
-  parts_->eras.OnSpoiled(id, group);
+  parts_->eras.record.planted.OnPlanted(id, group);
 }
 
 const std::set<GroupId>& Invariants::diverged() const { return parts_->snapshots.diverged(); }
 GhostCluster& Invariants::cluster() { return parts_->cluster; }
 OldDiskCheck& Invariants::old_disks() { return parts_->old_disks; }
-Eras& Invariants::eras() { return parts_->eras; }
+EraCheckers& Invariants::eras() { return parts_->eras; }
 EraRowsCheck& Invariants::era_rows() { return parts_->era_rows; }
 ConflictCheck& Invariants::conflicts() { return parts_->conflicts; }
 OwnWritesCheck& Invariants::own_writes() { return parts_->own_writes; }

@@ -28,7 +28,7 @@ namespace quorate::sim {
 class ConflictCheck;
 class Dates;
 class EraRowsCheck;
-class Eras;
+class EraCheckers;
 class ExpiryCheck;
 class GhostCluster;
 class LateWriteCheck;
@@ -107,7 +107,7 @@ class Invariants {
   // The groups in which that has happened.
   const std::set<GroupId>& diverged() const;
   // These checkers have hooks of their own.
-  Eras& eras();
+  EraCheckers& eras();
   EraRowsCheck& era_rows();
   ConflictCheck& conflicts();
   LateWriteCheck& late_writes();

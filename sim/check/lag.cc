@@ -29,7 +29,7 @@ class LagCheck::Ledger {
     }
   }
 
-  void OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras) {
+  void OnStep(const Replica& replica, const Input& input, Now now, const EraRecord& eras) {
     for (const Effect& effect : replica.last_effects()) {
       const auto* const persist = std::get_if<Persist>(&effect);
       if (persist == nullptr) continue;
@@ -96,12 +96,13 @@ class LagCheck::Ledger {
     return found;
   }
 
-  void OnRecord(NodeId node, const LogRecord& record, const Eras& eras) {
+  void OnRecord(NodeId node, const LogRecord& record, const EraRecord& eras) {
     const auto on_start = [&](const auto* one) {  // a snapshot stands for the sealed logs
       if (one == nullptr) return;
       for (auto& [id, era] : eras_) {
         if (id.first != one->group) continue;
-        const VersionVector sealed = eras.SealedAt({id.first, id.second}, one->start.entry.index);
+        const VersionVector sealed =
+            eras.history.SealedAt({id.first, id.second}, one->start.entry.index);
         if (!sealed.empty()) era.members[node].written.Join(sealed);
       }
     };
@@ -123,7 +124,8 @@ class LagCheck::Ledger {
     run.second = OriginSeq(last);
   }
 
-  void OnFrame(const Replica& replica, const FrameReceived& frame, MonoTime now, const Eras& eras) {
+  void OnFrame(const Replica& replica, const FrameReceived& frame, MonoTime now,
+               const EraRecord& eras) {
     if (frame.session == LinkSession() || frame.session != replica.peers().SessionOf(frame.from))
       return;
     processes_[replica.self()].heard_at[frame.from] = now;
@@ -134,7 +136,7 @@ class LagCheck::Ledger {
       Truth& era = eras_[{message.group, gossip->era}];
       const Raft* const raft = replica.group(message.group);
       OnHave(era, replica.self(), frame, *have,
-             eras.Expand({message.group, gossip->era}, have->have),
+             eras.history.Expand({message.group, gossip->era}, have->have),
              raft == nullptr ? ModeState() : raft->mode());
     }
   }
@@ -202,10 +204,11 @@ class LagCheck::Ledger {
     return bounds;
   }
 
-  void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now, const Eras& eras) {
+  void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now,
+                    const EraRecord& eras) {
     const Raft& raft = *replica.group(group);
-    const VersionVector sealed =
-        eras.SealedAt({group, raft.mode().era}, Index(std::numeric_limits<std::uint64_t>::max()));
+    const VersionVector sealed = eras.history.SealedAt(
+        {group, raft.mode().era}, Index(std::numeric_limits<std::uint64_t>::max()));
     const EraFigures figures = replica.Figures(now, group).value_or(EraFigures());
     const auto expect = [&](auto shown, auto min, auto max, const char* what, NodeId member) {
       verdicts_.Expect(Check::kLagIsTrue, min <= shown && shown <= max, [&] {
@@ -223,7 +226,7 @@ class LagCheck::Ledger {
           lag.member == replica.self() ? raft.applied() : observer.seals[lag.member];
       const Index common = std::min(raft.applied(), reported);
       const SealView view{sealed, observer.latest_seal <= raft.applied(),
-                          eras.SealedAt({group, raft.mode().era}, common) == sealed};
+                          eras.history.SealedAt({group, raft.mode().era}, common) == sealed};
       const Bounds bounds = BoundsOf(era, replica, lag.member, replica.clock().DateAt(now), view);
       expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
              lag.member);
@@ -249,7 +252,7 @@ LagCheck::~LagCheck() = default;
 
 void LagCheck::OnBoot(const Recovered& recovered, MonoTime now) { ledger_->OnBoot(recovered, now); }
 
-void LagCheck::OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras) {
+void LagCheck::OnStep(const Replica& replica, const Input& input, Now now, const EraRecord& eras) {
   ledger_->OnStep(replica, input, now, eras);
 }
 

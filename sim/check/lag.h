@@ -8,7 +8,7 @@
 
 #include "engine/input.h"
 #include "engine/record.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/violation.h"
 
 namespace quorate {
@@ -23,7 +23,7 @@ class LagCheck {
   ~LagCheck();
 
   void OnBoot(const Recovered& recovered, MonoTime now);
-  void OnStep(const Replica& replica, const Input& input, Now now, const Eras& eras);
+  void OnStep(const Replica& replica, const Input& input, Now now, const EraRecord& eras);
 
  private:
   class Ledger;

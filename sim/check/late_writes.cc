@@ -74,7 +74,7 @@ void LateWriteCheck::OnRestored(NodeId node, GroupId group,
   for (auto& [index, settlement] : groups_.at(group).settlements) {
     if (settlement.node != node || settlement.covers) continue;
     settlement.covers.emplace();
-    for (const Eras::Owed& owed : AcknowledgedIn({group, settlement.era})) {
+    for (const OwedEntry& owed : AcknowledgedIn({group, settlement.era})) {
       if (Contains(owed.holders, node))
         settlement.covers->emplace(settlement.era, owed.dot.origin, owed.entry.stamp);
     }
@@ -98,7 +98,7 @@ void LateWriteCheck::CheckEvent(GroupId id, const LateModel::Event& event) {
   using enum LateModel::Event::Kind;
   Group& group = groups_.at(id);
   const EraId era{id, event.era};
-  if (event.kind == kAllowed) eras_.OnFallbackAllowed(era);
+  if (event.kind == kAllowed) eras_.history.OnFallbackAllowed(era);
   if (group.is_dropped) return;
   if (event.kind == kSettled) {
     const Settlement& settlement = group.settlements[event.index];
@@ -134,12 +134,12 @@ bool LateWriteCheck::WasCreated(EraId era, OriginAt dot, const OriginEntry& entr
     const FallbackCheck::Logged& logged = log.entries[dot.seq.value() - 1];
     return logged.entry == entry && logged.unsynced == PersistSeq();
   }
-  return eras_.WasCreated(era, dot, entry);
+  return eras_.history.WasCreated(era, dot, entry);
 }
 
 void LateWriteCheck::CheckGap(GroupId id, const LateModel::Event& event) {
   const EraId era{id, event.era};
-  for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+  for (const OwedEntry& owed : AcknowledgedIn(era)) {
     if (VerdictOf(era, owed)) continue;
     const bool is_skipped = owed.dot.origin == event.dot.origin && owed.dot.seq <= event.dot.seq;
     if (!is_skipped) continue;
@@ -152,8 +152,8 @@ void LateWriteCheck::CheckGap(GroupId id, const LateModel::Event& event) {
 
 // ---- what is owed --------------------------------------------------------------------------------------
 
-std::vector<Eras::Owed> LateWriteCheck::AcknowledgedIn(EraId era) const {
-  std::vector<Eras::Owed> entries = eras_.OutsideCut(era);
+std::vector<OwedEntry> LateWriteCheck::AcknowledgedIn(EraId era) const {
+  std::vector<OwedEntry> entries = eras_.holders.OutsideCut(era);
   for (const FallbackCheck::Log& log : fallback_.logs()) {
     for (std::size_t i = 0; log.era == era && i < log.entries.size(); ++i) {
       if (log.entries[i].acknowledged_at != 0 && !log.entries[i].compacted_into)
@@ -164,7 +164,7 @@ std::vector<Eras::Owed> LateWriteCheck::AcknowledgedIn(EraId era) const {
   return entries;
 }
 
-std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const Eras::Owed& entry) const {
+std::optional<Index> LateWriteCheck::VerdictOf(EraId era, const OwedEntry& entry) const {
   const Group& group = groups_.at(era.group);
   const auto found = group.decided.find({era.era, entry.dot.origin, entry.entry.stamp});
   return found == group.decided.end() ? std::nullopt : std::optional(found->second);
@@ -177,7 +177,7 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
   if (group == nullptr || IsGone(node)) return;
   // A write that only a fragile node holds may be lost, and is once the namespace keeps no cut of its era.
   const bool is_forgotten = restored_.contains(node) && !group->model->late().Remembers(era.era);
-  for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+  for (const OwedEntry& owed : AcknowledgedIn(era)) {
     if (!Contains(owed.holders, node) || (last && !VectorOf(*last).Holds(owed.dot))) continue;
     if (only && !only->contains({era.era, owed.dot.origin, owed.entry.stamp})) continue;
     // The node may have lost its state since it trimmed the entry.
@@ -202,14 +202,15 @@ void LateWriteCheck::CheckReleased(NodeId node, EraId era, std::optional<OriginA
 void LateWriteCheck::OnRecord(NodeId node, PersistSeq seq, const LogRecord& record,
                               absl::FunctionRef<Index(GroupId)> flushed) {
   if (const auto* const append = std::get_if<AppendOrigin>(&record)) {
-    if (eras_.HasFallback({append->group, append->era})) fallback_.OnAppend(node, seq, *append);
+    if (eras_.history.HasFallback({append->group, append->era}))
+      fallback_.OnAppend(node, seq, *append);
   } else if (const auto* const entries = std::get_if<AppendEntries>(&record)) {
     NoteSettlements(*entries);
   } else if (const auto* const trim = std::get_if<DropOriginPrefix>(&record)) {
     if (trim->skips) return;
     CheckReleased(node, {trim->group, trim->era}, OriginAt{trim->origin, trim->upto.seq},
                   flushed(trim->group), "trims its log");
-    if (eras_.HasFallback({trim->group, trim->era}))
+    if (eras_.history.HasFallback({trim->group, trim->era}))
       trimmed_[{node, {trim->group, trim->era}, trim->origin}] = trim->upto.seq;
   } else if (const auto* const log = std::get_if<DeleteOrigin>(&record)) {
     CheckReleased(node, {log->group, log->era}, OriginAt{log->origin, kWholeLog},
@@ -233,10 +234,10 @@ void LateWriteCheck::OnEnd() {
         return now.debts.contains({number, node}) || now.Allows(number) ||
                restored_.contains(node);  // `Unsettled` waits for it
       };
-      for (const Eras::Owed& owed : AcknowledgedIn(era)) {
+      for (const OwedEntry& owed : AcknowledgedIn(era)) {
         verdicts_.Expect(
             Check::kLateIsKept,
-            VerdictOf(era, owed) || IsGone(owed.maker) ||
+            VerdictOf(era, owed) || IsGone(owed.creator) ||
                 std::ranges::any_of(owed.holders, will_drain),
             [&] {
               return NameOfLate(era, owed.dot) +
@@ -257,7 +258,7 @@ std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group)
                           era);
   }
   for (std::uint32_t era = 0; restored_.contains(node) && era <= known->model->mode().era; ++era) {
-    for (const Eras::Owed& owed : AcknowledgedIn({group, era})) {
+    for (const OwedEntry& owed : AcknowledgedIn({group, era})) {
       if (Contains(owed.holders, node) && !VerdictOf({group, era}, owed) && model.Remembers(era) &&
           !damaged_.contains(node))
         return absl::StrCat("n", node.value(), " has not delivered ",
@@ -283,7 +284,7 @@ std::optional<std::string> LateWriteCheck::Unsettled(NodeId node, GroupId group)
 void LateWriteCheck::OnState(NodeId node, GroupId group, Index applied, const LateState& state,
                              const std::optional<LateModel::List>& list) {
   const Group* const known = Find(group);
-  if (known == nullptr || eras_.IsSpoiled(node, group)) return;
+  if (known == nullptr || eras_.planted.MayBeAt(node, group)) return;
   const auto where = [&] {
     return absl::StrCat("n", node.value(), " g", group.value(), " at index ", applied.value(),
                         ": ");
@@ -316,7 +317,7 @@ void LateWriteCheck::OnState(NodeId node, GroupId group, Index applied, const La
 // A restore may have taken the only copy of a write outside the cut.
 VersionVector LateWriteCheck::StillOwed(EraId era, const VersionVector& seen) const {
   VersionVector owed;
-  for (const Eras::Owed& entry : eras_.OutsideCut(era)) {
+  for (const OwedEntry& entry : eras_.holders.OutsideCut(era)) {
     if (seen.Holds(entry.dot)) owed.Raise(entry.dot.origin, entry.dot.seq);
   }
   return owed;
@@ -329,7 +330,8 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
   if (outcome.by_fallback && damaged_.contains(submitted.node)) return;
   Token shown;
   Decode(outcome.token.bytes(), shown);
-  if (group == nullptr || (!outcome.token.empty() && eras_.IsKnown({submitted.group, shown.era})))
+  if (group == nullptr ||
+      (!outcome.token.empty() && eras_.history.IsKnown({submitted.group, shown.era})))
     return;
   const LateModel& model = group->model->late();
   const auto expect = [&](bool holds, OriginAt dot) {
@@ -340,10 +342,10 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
     });
   };
   if (submitted.at_least == seen && !outcome.by_fallback) CheckCompacted(submitted, result, seen);
-  const VersionVector owed =
-      eras_.IsTracked({submitted.group, seen.era}) && eras_.HasRestore({submitted.group, seen.era})
-          ? StillOwed({submitted.group, seen.era}, seen.seen)
-          : seen.seen;
+  const VersionVector owed = eras_.history.IsTracked({submitted.group, seen.era}) &&
+                                     eras_.history.HasRestore({submitted.group, seen.era})
+                                 ? StillOwed({submitted.group, seen.era}, seen.seen)
+                                 : seen.seen;
   for (const OriginAt& dot : owed.origins()) {
     const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
       return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
@@ -355,7 +357,7 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
         (logged->compacted_into ||
          (logged->writes.empty() && deleted_.contains({{submitted.group, seen.era}, dot.origin})));
     if (dot.origin == WriterId() || is_gone || is_compacted ||
-        eras_.SealedAt({submitted.group, seen.era}, outcome.serial).Holds(dot) ||
+        eras_.history.SealedAt({submitted.group, seen.era}, outcome.serial).Holds(dot) ||
         !model.At(outcome.serial).IsOpen(seen.era))
       continue;
     expect(model.CursorAt(seen.era, dot.origin, outcome.serial) >= dot.seq ||

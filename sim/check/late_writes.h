@@ -24,7 +24,7 @@ namespace quorate::sim {
 
 class LateWriteCheck {
  public:
-  LateWriteCheck(Verdicts& verdicts, Eras& eras)
+  LateWriteCheck(Verdicts& verdicts, EraRecord& eras)
       : verdicts_(verdicts), eras_(eras), fallback_(verdicts) {}
 
   // After the model has applied more entries. It must outlive this.
@@ -86,14 +86,14 @@ class LateWriteCheck {
 
   // nullptr: it has no late writes, or was dropped.
   const Group* Find(GroupId group) const;
-  std::vector<Eras::Owed> AcknowledgedIn(EraId era) const;
-  std::optional<Index> VerdictOf(EraId era, const Eras::Owed& entry) const;
+  std::vector<OwedEntry> AcknowledgedIn(EraId era) const;
+  std::optional<Index> VerdictOf(EraId era, const OwedEntry& entry) const;
   // Whether the entry's writes have verdicts by that index, or those that took their place.
   bool IsDecidedBy(EraId era, OriginAt dot, Index index) const;
   void CheckCompacted(const SubmittedRequest& submitted, const service::Result& result,
                       const Token& seen);
   VersionVector StillOwed(EraId era, const VersionVector& seen) const;
-  bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.IsLost(node); }
+  bool IsGone(NodeId node) const { return wiped_.contains(node) || eras_.disks.IsLost(node); }
   void NoteSettlements(const AppendEntries& append);
   void CheckEvent(GroupId id, const LateModel::Event& event);
   void CheckGap(GroupId id, const LateModel::Event& event);
@@ -103,7 +103,7 @@ class LateWriteCheck {
                      const char* how, const std::optional<std::set<EntryName>>& only = {});
 
   Verdicts& verdicts_;
-  Eras& eras_;
+  EraRecord& eras_;
   FallbackCheck fallback_;
   std::map<GroupId, Group> groups_;
   std::set<NodeId> wiped_;

@@ -78,11 +78,12 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
   const bool has_body = std::holds_alternative<TxnResult>(result.body);
   Token token;
   if (!Expect(Check::kResultOfModel,
-              has_body && eras_.DecodeToken(submitted.group, result.outcome.token.bytes(), token),
+              has_body &&
+                  eras_.history.DecodeToken(submitted.group, result.outcome.token.bytes(), token),
               c, "the result is malformed"))
     return std::nullopt;
   const bool is_eventual =
-      !result.outcome.token.empty() && eras_.IsKnown({submitted.group, token.era});
+      !result.outcome.token.empty() && eras_.history.IsKnown({submitted.group, token.era});
   const Mode mode = is_eventual ? Mode::kEventual : Mode::kStrong;
   const bool needs_strong = request.level == RequestLevel::kLinearizable ||
                             (request.span_ns > 0 && !request.is_procedure());
@@ -95,13 +96,13 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
            c, "its TTL counts from a time outside the request");
   }
   if (!is_eventual) return LocateStrong(c);
-  if (!eras_.IsTracked({submitted.group, token.era})) return std::nullopt;
+  if (!eras_.history.IsTracked({submitted.group, token.era})) return std::nullopt;
   if (request.is_procedure()) return EventualProcedure(c, token);
   if (c.shape.writes) return EventualWrite(c, token);
   if (result.started_ms == 0) return EventualRead(c, token);
-  // It was part of a sequence, whose reply `Eras` has checked.
-  const std::optional<OriginAt> dot =
-      eras_.DotOf({submitted.group, token.era}, submitted.node, token.seen);
+  // It was part of a sequence, whose reply `EraCheckers` has checked.
+  const std::optional<OriginAt> dot = eras_.history.At({submitted.group, token.era})
+                                          .entries.AcknowledgedBy(submitted.node, token.seen);
   if (!Expect(Check::kEventualResult, dot.has_value(), c, "its sequence has no entry"))
     return std::nullopt;
   return SerialPoint{.era = token.era, .is_eventual = true, .dot = dot.value_or(OriginAt{})};
@@ -245,29 +246,29 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
 }
 
 // ---- eventual eras -------------------------------------------------------------------------------------
-// `Eras` checks the engine's replies in full. Here it matters that a request gets the reply that is its own.
+// `EraCheckers` checks the engine's replies in full. Here it matters that a request gets the reply that is its own.
 
 std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token& token) {
   const EraId era{c.submitted.group, token.era};
   for (const ReplyRow& row : RowsSeenBy(c.txn, std::get<TxnResult>(c.result.body))) {
-    const auto allowed = eras_.RowsAt(era, token.seen, row.key);
-    const bool is_right = std::ranges::any_of(allowed, [&](const Eras::Write* merged) {
+    const auto allowed = eras_.history.At(era).PossibleRows(token.seen, row.key);
+    const bool is_right = std::ranges::any_of(allowed, [&](const CreatedWrite* merged) {
       if (merged == nullptr) return row.version == Version{};
       return row.version == merged->version || (row.version == Version{} && merged->expiry_ms != 0);
     });
     std::string expected;
     if (!is_right) {
-      for (const Eras::Write* merged : allowed)
+      for (const CreatedWrite* merged : allowed)
         expected += (expected.empty() ? "the entries that its token names give " : " or ") +
-                    ShowRow(row.key, merged != nullptr ? *merged : Eras::Write{});
+                    ShowRow(row.key, merged != nullptr ? *merged : CreatedWrite{});
     }
     Expect(Check::kEventualResult, is_right, c, expected.c_str());
   }
   if (const std::optional<Token>& at_least = c.submitted.at_least) {
-    const bool covers =
-        at_least->era == token.era
-            ? token.seen.Covers(eras_.OwedToClient(era, eras_.Expand(era, at_least->seen)))
-            : at_least->era < token.era;
+    const bool covers = at_least->era == token.era
+                            ? token.seen.Covers(eras_.holders.OwedToClient(
+                                  era, eras_.history.Expand(era, at_least->seen)))
+                            : at_least->era < token.era;
     Expect(Check::kResultInRealTime, covers, c, "it misses entries that it had to see");
   }
   return SerialPoint{.era = token.era, .is_eventual = true, .seen = token.seen};
@@ -297,14 +298,15 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
     Settle(c, WriteFate::kNoEffect);
     return std::nullopt;
   }
-  const std::optional<OriginAt> dot = eras_.DotOf(era, c.submitted.node, token.seen);
+  const std::optional<OriginAt> dot =
+      eras_.history.At(era).entries.AcknowledgedBy(c.submitted.node, token.seen);
   const bool has_results = told == nullptr || told->results.size() == c.shape.operations;
   if (!Expect(Check::kEventualResult, dot && c.shape.is_mergeable && has_results, c,
               "it is no result of this write"))
     return std::nullopt;
   SerialPoint point{.era = token.era, .is_eventual = true, .dot = *dot};
   for (const auto& [key, row] : RunReferenceTxn(c.txn, {}, {.clock = StartOf(c.result)}).writes) {
-    const Eras::Write* const write = eras_.WriteIn(era, *dot, key);
+    const CreatedWrite* const write = eras_.history.At(era).entries.FindWrite(*dot, key);
     Expect(Check::kEventualResult, write != nullptr, c, "its entry lacks one of its keys");
     if (write == nullptr) return std::nullopt;
     const bool shows_version = c.submitted.request.kind == ConnectionRequest::Kind::kWrite;

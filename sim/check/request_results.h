@@ -68,7 +68,7 @@ struct SerialPoint {
 
 class ResultCheck {
  public:
-  ResultCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
+  ResultCheck(Verdicts& verdicts, const SerialChecker& serial, const EraRecord& eras,
               WriteLedger& ledger)
       : verdicts_(verdicts), serial_(serial), eras_(eras), ledger_(ledger) {}
 
@@ -100,7 +100,7 @@ class ResultCheck {
 
   Verdicts& verdicts_;
   const SerialChecker& serial_;
-  const Eras& eras_;
+  const EraRecord& eras_;
   WriteLedger& ledger_;
 };
 

@@ -112,7 +112,7 @@ void WriteLedger::CheckAccount(const Content& content, const Account& account) {
   const std::string& name = std::get<2>(content);
   const std::string& value = std::get<3>(content);
   std::size_t effects =
-      form == Form::kValue ? eras_.EntriesThatPut(group, name, value) : account.effects;
+      form == Form::kValue ? eras_.history.CountPuts(group, name, value) : account.effects;
   if (form == Form::kValue && fallback_ != nullptr)
     effects += fallback_->EntriesThatPut(group, name, value);
   verdicts_.Expect(Check::kAppliedAtMostOnce, effects <= account.permits, [&] {

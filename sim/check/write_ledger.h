@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/rounds.h"
 #include "sim/check/serial_check.h"
 #include "sim/check/violation.h"
@@ -42,7 +42,7 @@ enum class WriteFate : std::uint8_t { kNoEffect, kTransaction, kEventual };
 
 class WriteLedger {
  public:
-  WriteLedger(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
+  WriteLedger(Verdicts& verdicts, const SerialChecker& serial, const EraRecord& eras,
               const FallbackCheck* fallback)
       : verdicts_(verdicts), serial_(serial), eras_(eras), fallback_(fallback) {}
 
@@ -64,7 +64,7 @@ class WriteLedger {
   using Content = std::tuple<GroupId, Form, std::string, std::string>;
   struct Account {
     std::size_t permits = 0;
-    std::size_t effects = 0;  // eventual ones are counted by `Eras`
+    std::size_t effects = 0;  // eventual ones are counted by `EraCheckers`
   };
 
   static std::vector<Content> ContentsOf(GroupId group, const Txn& txn);
@@ -74,7 +74,7 @@ class WriteLedger {
 
   Verdicts& verdicts_;
   const SerialChecker& serial_;
-  const Eras& eras_;
+  const EraRecord& eras_;
   const FallbackCheck* const fallback_;  // may be nullptr
   std::map<Content, Account> accounts_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<const RoundRun>> rounds_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/old_disks.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/real_backends.h"
@@ -51,7 +52,7 @@ bool DiskFaults::Corrupt(StorePart store, std::int64_t nth) {
   disk_.NoteCorruptStates();
   shared_.budget.Set(endpoint_, Hurt::kDamaged);
   shared_.injected.Add("disk.corrupt_row");
-  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnStateLost(id_); });
   return true;
 }
 
@@ -68,9 +69,9 @@ bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* repl
   disk_.NoteCorruptStates();
   shared_.has_repairable_damage = true;
   shared_.Watch([&](Invariants& watch) {
-    watch.eras().OnMapLost(id_);
+    watch.eras().record.disks.OnStateLost(id_);
     // A log is compacted past a hole, however short it is.
-    if (store == StorePart::kLog) watch.eras().OnLogsLarge();
+    if (store == StorePart::kLog) watch.eras().collection.OnLogsLarge();
   });
   shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
   shared_.trace.FoldAll(id_.value(), salt);
@@ -98,7 +99,7 @@ void DiskFaults::LoseStores(Loss loss) {
   for (const auto& row : disk_.map.rows()) disk_.NoteHitState(row.first);
   if (log) disk_.ReplaceLog({});
   if (map) disk_.map.Replace(loss == Loss::kOldMap ? map_at_boot_ : KvImage());
-  if (map) shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  if (map) shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnStateLost(id_); });
   lost_ = log || lost_ == Loss::kAll ? Loss::kAll : Loss::kMap;
   shared_.budget.Set(endpoint_, Hurt::kDamaged);
   shared_.budget.Set(endpoint_, Hurt::kWiped);
@@ -110,7 +111,7 @@ void DiskFaults::LoseStores(Loss loss) {
 
 void DiskFaults::TakeImage(const Replica* replica) {
   const auto is_spoiled = [this](GroupId group) {
-    return shared_.invariants.eras().IsSpoiled(id_, group);
+    return shared_.invariants.eras().record.planted.MayBeAt(id_, group);
   };
   StoreImages stores{disk_.log.DurableImage(), disk_.map.DurableImage()};
   std::vector<std::string> bad_log_keys = damage_.UndoIn(stores.log);
@@ -159,7 +160,7 @@ bool DiskFaults::RestoreWholeDisk(RestoreKind kind) {
   if (!loses_writes) return true;
   if (image_->is_intact && image_->needs_repair) {
     Mark(shared_, "old_disk.copy_needs_repair");
-    shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+    shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnStateLost(id_); });
   }
   // No node can recover from any other copy, so the checks are not told of it, and report what it breaks.
   if (rollback.is_copy_usable) {
@@ -269,7 +270,7 @@ void DiskFaults::Diverge(Loss loss) {
   TraceNode(shared_, id_, is_strong ? "has a stray row" : "has another row");
   shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
   shared_.Watch([&](Invariants& watch) {
-    is_strong ? watch.OnDiverged(id_, *group) : watch.eras().OnSpoiled(id_, *group);
+    is_strong ? watch.OnDiverged(id_, *group) : watch.eras().record.planted.OnPlanted(id_, *group);
   });
 }
 

@@ -1,4 +1,5 @@
 #include "sim/machine/landmarks.h"
+#include "sim/check/eras/checkers.h"
 
 #include <algorithm>
 

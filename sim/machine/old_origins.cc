@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "sim/check/copies.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/late_writes.h"
 #include "storage/keys.h"
 
@@ -25,7 +25,7 @@ bool FitsRaftLog(const DiskCopy& old, const DiskCopy& now) {
 
 // `old`: nullopt if the copy lacks the namespace.
 void ReportRestore(Shared& shared, NodeId node, GroupId group, const std::optional<DiskCopy>& old) {
-  Eras& eras = shared.invariants.eras();
+  EraCheckers& eras = shared.invariants.eras();
   const DiskCopy::State state = old ? old->state.value_or(DiskCopy::State()) : DiskCopy::State();
   std::vector<RecoveredOrigin> logs;
   for (const OriginRow& row : old ? old->origins.origins : std::vector<OriginRow>()) {
@@ -34,7 +34,7 @@ void ReportRestore(Shared& shared, NodeId node, GroupId group, const std::option
   }
   eras.OnRestored(node, group, logs, state.applied);
   shared.invariants.late_writes().OnRestored(node, group, logs, shared.serial.model(group));
-  if (eras.IsEventual(group)) {
+  if (eras.record.history.WasEverEventual(group)) {
     Mark(shared, "fork.node_restored");
     shared.has_restored_origins = true;
   }
@@ -49,7 +49,7 @@ bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages&
   bool has_restored = false;
   for (const GroupId group : shared.members.groups()) {
     if (group == kSystemGroup || shared.catalogue.IsGone(group) ||
-        !shared.invariants.eras().HaveRestoresCaughtUp(node, group))
+        !shared.invariants.eras().record.holders.HaveRestoresCaughtUp(node, group))
       continue;
     const std::optional<DiskCopy> then = ReadCopy(node, {old.log, old.map, seed}, group);
     const std::optional<DiskCopy> now = ReadCopy(node, {disk.log, disk.map, seed}, group);
@@ -61,7 +61,7 @@ bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages&
     CopyRows(old.map, disk.map, SpacePrefix({group, then->generation}));
     CopyRows(old.map, disk.map, TablePrefix({group, then->generation}, Table::kChanges));
     const auto is_fallback = [&](const OriginRow& row) {
-      return shared.invariants.eras().HasFallback({group, row.era});
+      return shared.invariants.eras().record.history.HasFallback({group, row.era});
     };
     if (std::ranges::any_of(now->origins.origins, is_fallback))
       Mark(shared, "fallback.log_restored");

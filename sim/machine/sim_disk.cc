@@ -5,6 +5,7 @@
 
 #include "engine/rows/row.h"
 #include "sim/check/conflicts.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/machine/real_backends.h"
 #include "sim/shared/quiet.h"
 #include "storage/keys.h"
@@ -203,7 +204,7 @@ absl::Status SimDisk::ReadState(const MapSpace& space, Table table, std::string_
       kTimeoutsOfLastingError * options.election_timeout_max.ns) {
     has_lasting_read_errors_ = true;
     hit_states_.insert(space);
-    shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(node_); });
+    shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnStateLost(node_); });
   }
   return Injected("injected: read failed");
 }
@@ -350,7 +351,7 @@ void SimDisk::Spoil(const NodeFates::Strike& strike,
   NoteCorruptStates();
   fates_.Note(NodeSite::kCorrupt, strike.nth, static_cast<std::int64_t>(*strike.bits));
   Inject(shared_, node_, "disk.corrupt_row", rows);
-  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(node_); });
+  shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnStateLost(node_); });
 }
 
 bool SimDisk::FlushesItself() {

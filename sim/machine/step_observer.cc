@@ -7,6 +7,7 @@
 #include "sim/check/conflicts.h"
 #include "sim/check/dates.h"
 #include "sim/check/era_rows.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/steps/step_checks.h"
@@ -155,11 +156,11 @@ void StepObserver::AfterStep(const Input& input) {
     watch.OnClocks(
         shared_.now(), now.wall,
         replica.clock().verified() ? std::optional(replica.clock().DateAt(now)) : std::nullopt);
-    watch.eras().OnDate(id_, replica.clock().DateAt(now), now.mono);
+    watch.eras().logs.OnClusterTime(id_, replica.clock().DateAt(now), now.mono);
     watch.OnStep(id_, replica, &input, effects);
     NoteRebuilds(watch.conflicts(), id_, effects);
     // A replay after a loss may restore a healthy state that a majority no longer has.
-    if (!watch.eras().HasLostMap(id_))
+    if (!watch.eras().record.disks.HasLostState(id_))
       CheckDiscarded(shared_.verdicts, replica, hardware_.disk.map);
     if (std::holds_alternative<ClientRequests>(input)) CheckNotServed(shared_.verdicts, replica);
     if (replica.stopped()) return;
@@ -169,7 +170,7 @@ void StepObserver::AfterStep(const Input& input) {
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
     watch.steps().OnStep(replica, input, effects, now);
-    shared_.lag.OnStep(replica, input, now, watch.eras());
+    shared_.lag.OnStep(replica, input, now, watch.eras().record);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
   });
   if (!shared_.has_ghost_state()) kept_data_.OnStep(replica, input);
@@ -194,7 +195,7 @@ void StepObserver::AfterWorkStep(const Input& result) {
   if (const auto* to = std::get_if<GenerationSwitched>(&result); to != nullptr && to->ok) {
     const Raft* const raft = replica().group(to->group);
     if (replica().era(to->group) != nullptr && raft->log().start().generation == to->generation &&
-        shared_.invariants.eras().IsKnown({to->group, to->mode.era}))
+        shared_.invariants.eras().record.history.IsKnown({to->group, to->mode.era}))
       ReportMerged(to->group);
     shared_.Watch([&](Invariants& watch) {
       watch.conflicts().OnStateReplaced(
@@ -286,13 +287,13 @@ void StepObserver::ReportRecord(const LogRecord& record) {
 // The first node that applies the start of an eventual era reports it, with the rows of the committed log.
 void StepObserver::ReportEra(GroupId group, const ModeState& mode) {
   const EraId era{group, mode.era};
-  if (mode.mode != Mode::kEventual || shared_.invariants.eras().IsKnown(era)) return;
+  if (mode.mode != Mode::kEventual || shared_.invariants.eras().record.history.IsKnown(era)) return;
   const std::optional<SerialChecker::Base> base = shared_.serial.BaseOf(group);
   const Raft* raft = replica().group(group);
   if (!base || raft == nullptr) return;
   shared_.Watch([&](Invariants& watch) {
-    watch.eras().OnBegun(era, raft->ConfigurationAt(base->at).configuration, base->at, base->rows,
-                         base->date_ms);
+    watch.eras().record.history.OnBegun(era, raft->ConfigurationAt(base->at).configuration,
+                                        base->at, base->rows, base->date_ms);
   });
 }
 
@@ -312,7 +313,7 @@ void StepObserver::ReportCatalogue() {
   };
   shared_.catalogue.OnApplied(id_, applied, replica().catalogue(), term);
   for (const NodeId lost : shared_.catalogue.model().lost())
-    shared_.Watch([&](Invariants& watch) { watch.eras().OnLost(lost); });
+    shared_.Watch([&](Invariants& watch) { watch.eras().record.disks.OnLost(lost); });
 }
 
 void StepObserver::ReportMerged(GroupId group) {
@@ -325,11 +326,11 @@ void StepObserver::ReportMerged(GroupId group) {
     if (!meta.coverage.redo.empty())
       return;  // no client reads these rows, and no peer compares them
     const EraId era{group, meta.mode.era};
-    const VersionVector merged = watch.eras().Expand(era, meta.merged);
+    const VersionVector merged = watch.eras().record.history.Expand(era, meta.merged);
     watch.eras().OnState(id_, era, merged, machine->applied().index, machine->digest());
     const MemKv& map = hardware_.disk.map;
-    const bool may_be_outside_cut =
-        watch.eras().IsAbsent(id_, era) || watch.eras().WasRestored(id_, era);
+    const bool may_be_outside_cut = watch.eras().record.history.IsAbsent(id_, era) ||
+                                    watch.eras().record.history.WasRestored(id_, era);
     if (!may_be_outside_cut) watch.conflicts().OnMerged(era, merged);
     // A sample, because it reads the whole state. The next collection hides what one has removed too early.
     const bool has_applied = applied_[group] != meta.applied;

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/late_writes.h"
 #include "sim/machine/divergence.h"
 
@@ -169,7 +169,7 @@ std::optional<std::string> Convergence::MissingInEra(GroupId group, const NodeSe
 // and its copies count as one witness. Once a corrupt replica has passed its rows on, no node can tell which rows are right.
 std::optional<std::string> Convergence::DivergedEventualReplica(GroupId group,
                                                                 const NodeSet& members) const {
-  if (shared_.invariants.eras().IsPassedOn(group)) return std::nullopt;
+  if (shared_.invariants.eras().record.planted.HasSpread(group)) return std::nullopt;
   const auto machine_of = [&](NodeId node) { return core_.At(node).host()->machine(group); };
   const auto are_at_same_position = [&](NodeId a, NodeId b) {
     const StateMachine* one = machine_of(a);

@@ -1,6 +1,6 @@
 #include "sim/phases/core.h"
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/machine/divergence.h"
 
 namespace quorate::sim {
@@ -50,7 +50,7 @@ std::vector<NodeId> Core::ServingMembers(GroupId group) const {
   // Nodes outside the core can still outvote a diverged replica, and then it must refuse requests.
   const auto has_diverged = [&](NodeId node) {
     const Raft* raft = At(node).replica()->group(group);
-    return shared_.invariants.eras().IsSpoiled(node, group) ||
+    return shared_.invariants.eras().record.planted.MayBeAt(node, group) ||
            (raft != nullptr && HasDiverged(*raft, At(node).disk().map));
   };
   if (!std::all_of(members.begin(), members.end(), has_diverged))

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/late_writes.h"
 #include "sim/client/outage_steps.h"
 #include "sim/phases/reservations.h"
@@ -154,7 +155,8 @@ void FinalChecks::StartProbes() {
   if (step_ == Step::kSwitch) {
     std::erase_if(namespaces_, [this](const Namespace& one) {
       // A joint configuration that waits to be left allows no switch, and nor does fallback.
-      return !one.is_whole || !shared_.invariants.eras().IsEventual(one.group) ||
+      return !one.is_whole ||
+             !shared_.invariants.eras().record.history.WasEverEventual(one.group) ||
              MayOweLateWrites(shared_, one.group) ||
              one.voters.front()->replica()->group(one.group)->configuration().joint();
     });

@@ -8,7 +8,7 @@
 #include "engine/kv/txn.h"
 #include "engine/service/context.h"
 #include "sim/check/conflicts.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/leftovers.h"
@@ -24,7 +24,7 @@ void FinalScan::ScanCore() {
     for (const NodeId node : core_.Members(group)) ScanState(core_.At(node), group);
   }
   for (const NodeId node : core_.nodes()) ScanStores(core_.At(node));
-  shared_.Watch([&](Invariants& watch) { watch.eras().OnEnd(); });
+  shared_.Watch([&](Invariants& watch) { watch.eras().acknowledgements.CheckNoneIsLost(); });
   shared_.Watch([&](Invariants& watch) { watch.conflicts().OnEnd(); });
   shared_.Watch([&](Invariants& watch) { watch.late_writes().OnEnd(); });
   shared_.WatchConnections([](ConnectionCheck& check) { check.OnEnd(); });
@@ -102,8 +102,8 @@ void FinalScan::ScanState(const Machine& machine, GroupId group) {
     count(reply);
     if (machine.replica()->era(group) != nullptr) {
       shared_.Watch([&](Invariants& watch) {
-        watch.eras().OnShown(machine.id(), {group, state->mode().era}, query, *encoded,
-                             state->merged(), date_ms);
+        watch.eras().clients.OnScanned(machine.id(), {group, state->mode().era}, query, *encoded,
+                                       state->merged(), date_ms);
       });
     } else {
       RecordRead(machine.id(), group, range, reply, state->applied().index);
@@ -173,7 +173,7 @@ bool FinalScan::IsWhole(GroupId group) const {
            !shared_.members.MayBeMember(kSystemGroup, node);
   };
   const auto is_spoiled = [&](NodeId node) {
-    return shared_.invariants.eras().IsSpoiled(node, group);
+    return shared_.invariants.eras().record.planted.MayBeAt(node, group);
   };
   return !shared_.invariants.diverged().contains(group) &&
          std::ranges::none_of(core_.nodes(), is_spoiled) &&

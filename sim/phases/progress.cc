@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/ghost_cluster.h"
 #include "sim/phases/core.h"
 
@@ -149,7 +149,7 @@ void ProgressMonitor::CheckQuorums(const Soundness& sound) {
     look.voters.push_back(bits);
   }
   // Writes in an eventual era do not advance the Raft log.
-  if (shared_.invariants.eras().IsEventual(kDefaultNamespace)) return;
+  if (shared_.invariants.eras().record.history.WasEverEventual(kDefaultNamespace)) return;
   for (const std::unique_ptr<Machine>& machine : machines_) {
     const Endpoint at = shared_.EndpointOf(machine->id());
     StandstillWatch::Node& node = look.nodes[at];

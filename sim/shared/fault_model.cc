@@ -5,6 +5,7 @@
 
 #include "engine/base/match.h"
 #include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/old_disks.h"
 #include "storage/keys.h"
 
@@ -80,7 +81,7 @@ void FaultModel::Add(const Risk& risk, Record& record) {
 bool FaultModel::Allows(const Risk& risk) const {
   if (config_.budget.over_budget) return true;
   if (const auto* const to_strong = std::get_if<risk::SwitchToStrong>(&risk))
-    return !invariants_.eras().IsSpoiledEverywhere({to_strong->group, to_strong->era});
+    return !invariants_.eras().record.planted.MayBeEverywhere({to_strong->group, to_strong->era});
   Outlook outlook = Now();
   Add(risk, outlook.record);
   // A new voter has not heard the node that was rolled back.
@@ -229,7 +230,7 @@ bool FaultModel::IsSurvivable(const Outlook& outlook, GroupId group) const {
 
 bool FaultModel::HasLostOnlyCopy(const GroupDamage& damage, const std::vector<NodeSet>& sets,
                                  const DiskCopy& copy) const {
-  const Eras& eras = invariants_.eras();
+  const EraRecord& eras = invariants_.eras().record;
   NodeSet sound = sets.front();
   const auto is_unsure = [&](NodeId node) {
     return Contains(damage.fragile, node) || Contains(damage.with_bad_state, node) ||
@@ -239,9 +240,10 @@ bool FaultModel::HasLostOnlyCopy(const GroupDamage& damage, const std::vector<No
   for (const auto& [name, log] : copy.logs) {
     const EraId era{damage.group, name.first};
     // What an era has ended without is a late write. A node reports the loss of one, and continues.
-    if (name == DiskCopy::kRaftLog || log.holes.empty() || eras.CutOf(era) != nullptr) continue;
+    if (name == DiskCopy::kRaftLog || log.holes.empty() || eras.history.CutOf(era) != nullptr)
+      continue;
     const OriginAt last{name.second, OriginSeq(*log.holes.rbegin())};
-    if (std::ranges::none_of(sound, [&](NodeId node) { return eras.IsOnDiskOf(node, era, last); }))
+    if (std::ranges::none_of(sound, [&](NodeId node) { return eras.disks.Holds(node, era, last); }))
       return true;
   }
   return false;

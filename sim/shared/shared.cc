@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/check/dates.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
@@ -72,7 +73,7 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
       recorder(HistoryHeader{run_seed, settings.commit, settings.scenario, true}),
       serial(run_config.cluster.options.kv, verdicts),
       connections(
-          verdicts, serial, invariants.eras(),
+          verdicts, serial, invariants.eras().record,
           {.nodes = nodes,
            .kv = run_config.cluster.options.kv,
            .limits = LimitsOf(run_config.cluster.service),

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "sim/check/connections.h"
+#include "sim/check/eras/checkers.h"
 #include "tests/sim/history_testing.h"
 
 namespace quorate::sim::check_connections_test {
@@ -86,11 +87,11 @@ class ConnectionChecks : public ::testing::Test {
   Index index_;
   Verdicts verdicts_;
   SerialChecker serial_{KvLimits{}, verdicts_};
-  Eras eras_{verdicts_};
+  EraCheckers eras_{verdicts_};
   ConnectionCheck check_{
       verdicts_,
       serial_,
-      eras_,
+      eras_.record,
       {.nodes = 3,
        .kv = {.max_range_bytes = 1},
        .limits = {.max_pipeline = 12, .max_buffered_bytes = 2},
@@ -295,7 +296,7 @@ class EventualConnectionChecks : public ConnectionChecks {
     const OriginEntry entry{Stamp(69 + seq), Payload(EncodeWrites(std::span(&write, 1)))};
     eras_.OnWrite(kNode, PersistSeq(1 + seq),
                   AppendOrigin{kCarts, 0, kOrigin, OriginSeq(seq), {entry}});
-    eras_.OnDurable(kNode, PersistSeq(1 + seq));
+    eras_.record.OnDurable(kNode, PersistSeq(1 + seq));
   }
   static Result Seeing(std::uint64_t entries, const OpResult& op = {}) {
     Result result = DoneAt(0, 0, op);
@@ -315,11 +316,11 @@ class EventualConnectionChecks : public ConnectionChecks {
     request.id = RequestId(seq);
     request.group = kCarts;
     request.payload = Payload(EncodeCommand(Transactions{BatchOfOne(EncodedTxn({DeleteOp{"k"}}))}));
-    eras_.OnRequest(kNode, request);
+    eras_.clients.OnRequest(kNode, request);
     Append(seq, {.key = "k", .value = std::nullopt, .expiry_ms = 0, .replaced = replaced});
     Result result = Seeing(seq, {.status = status});
     result.outcome.result = Payload(EncodeReply(ReplyToBatch({std::get<TxnResult>(result.body)})));
-    eras_.OnReply(kNode, request.id, result.outcome);
+    eras_.clients.OnReply(kNode, request.id, result.outcome);
   }
 };
 

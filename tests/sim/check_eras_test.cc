@@ -3,7 +3,7 @@
 
 #include "engine/eventual/collect.h"
 #include "engine/eventual/token.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/history/connection_request.h"
 #include "tests/engine/txn_testing.h"
 
@@ -45,7 +45,7 @@ class EraChecks : public ::testing::Test {
   // A makes entry 1, which says k = v.
   void Make() {
     Append(kA, 2, 1, PutEntry(70, "k", "v"));
-    eras.OnDurable(kA, PersistSeq(2));
+    eras.record.OnDurable(kA, PersistSeq(2));
   }
   void Ask(NodeId node, std::uint64_t id, RequestKind kind, std::string payload, Token token = {},
            Copies copies = kOneCopy, ReadLevel level = ReadLevel::kLocal) {
@@ -57,7 +57,7 @@ class EraChecks : public ::testing::Test {
     request.payload = Payload(std::move(payload));
     request.copies = copies;
     request.token = Payload(Encode(token));
-    eras.OnRequest(node, request);
+    eras.clients.OnRequest(node, request);
   }
   void AskPut(NodeId node, std::uint64_t id, Token token = {}, Copies copies = kOneCopy) {
     Ask(node, id, RequestKind::kWrite, OpsTxn({PutOp{"k", "v"}}), token, copies);
@@ -72,14 +72,14 @@ class EraChecks : public ::testing::Test {
                     .serial = {},
                     .result = Payload(EncodeReply(ReplyToBatch({{.results = {result}}})))};
     outcome.token = Payload(Encode(Token{0, std::move(shown)}));
-    eras.OnReply(node, RequestId(id), outcome);
+    eras.clients.OnReply(node, RequestId(id), outcome);
   }
   static OpResult Shows(Version version, std::uint64_t expiry_ms = 0) {
     return {.number = 1, .version = version, .expiry_ms = expiry_ms, .value = "v"};
   }
 
   Verdicts verdicts;
-  Eras eras{verdicts};
+  EraCheckers eras{verdicts};
 };
 
 TEST_F(EraChecks, ARepairWritesTheEntryThatWasMade) {
@@ -98,7 +98,7 @@ TEST_F(EraChecks, ARefreshMayRepeatOnlyTheInjectedBitFlip) {
     Append(kA, seq + 1, seq, {Stamp(70 + seq), Payload(EncodeWrites(std::span(&write, 1)))});
   };
   Make();
-  eras.OnSpoiled(kA, kCarts);
+  eras.record.planted.OnPlanted(kA, kCarts);
   refresh(2, "w");
   EXPECT_EQ(found(), "");
   refresh(3, "x");
@@ -114,7 +114,7 @@ TEST_F(EraChecks, ALogThatIsNotSealedIsNotDeleted) {
 TEST_F(EraChecks, ARestoredNodeMayNotReuseASequenceNumber) {
   Make();
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   eras.OnRestored(kA, kCarts, {}, {});
   eras.OnBoot(kA, {});
   Append(kA, 3, 1, PutEntry(80, "k", "w"));
@@ -141,12 +141,12 @@ TEST_F(RemovalChecks, TheLeaversDiskIsNoCopy) { EXPECT_EQ(RemoveA(), "MEMBER-3")
 
 TEST_F(RemovalChecks, AHandoverPasses) {
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   EXPECT_EQ(RemoveA(), "");
 }
 
 TEST_F(RemovalChecks, ALostMemberTakesItsWritesAlong) {
-  eras.OnLost(kA);
+  eras.record.disks.OnLost(kA);
   EXPECT_EQ(RemoveA(), "");
 }
 
@@ -157,17 +157,17 @@ TEST_F(EraChecks, WhatIsRightPasses) {
   AskGet(kA, 2, {0, Vector(1)});
   Tell(kA, 2, Shows({0, 70, 1}), Vector(1));
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
-  eras.OnLeft(kB, kCarts, {0, EraHave{.have = Vector(1)}});
+  eras.record.OnDurable(kB, PersistSeq(2));
+  eras.OnGossipLeft(kB, kCarts, {0, EraHave{.have = Vector(1)}});
   eras.OnState(kA, {kCarts, 0}, Vector(1), Index(3), Digest{5});
   eras.OnState(kB, {kCarts, 0}, Vector(1), Index(3), Digest{5});
-  eras.OnEnd();
+  eras.acknowledgements.CheckNoneIsLost();
   EXPECT_EQ(found(), "");
 }
 
 TEST_F(EraChecks, AnEraEndsWithAllThatWasHeld) {
   Make();
-  eras.OnLeft(kA, kCarts, {0, EraHave{.have = Vector(1)}});
+  eras.OnGossipLeft(kA, kCarts, {0, EraHave{.have = Vector(1)}});
   eras.OnEnded({kCarts, 0}, Index(9), {});
   EXPECT_EQ(found(), "SW-4");
 }
@@ -193,11 +193,11 @@ TEST_F(EraChecks, ARowIsLeftOutOnceItIsOverAndNotBefore) {
   const Version version{0, 70, 1};
   const auto read = [&](std::uint64_t date_ms, const OpResult& reply) {
     AskGet(kA, date_ms);
-    eras.OnQuery(kA, RequestId(date_ms), date_ms);
+    eras.clients.OnQuery(kA, RequestId(date_ms), date_ms);
     Tell(kA, date_ms, reply, Vector(1));
   };
   Append(kA, 2, 1, {Stamp(70), Payload(EncodeWrites(std::span(&write, 1)))});
-  eras.OnDurable(kA, PersistSeq(2));
+  eras.record.OnDurable(kA, PersistSeq(2));
   read(99, Shows(version, 100));
   read(100, {.status = OpStatus::kNotFound});
   EXPECT_EQ(found(), "");
@@ -210,16 +210,16 @@ TEST_F(EraChecks, ARowIsLeftOutOnceItIsOverAndNotBefore) {
 TEST_F(EraChecks, ARowThatIsOverIsNotShown) {
   const EventualWrite write{.key = "k", .value = "v", .expiry_ms = 100, .replaced = {}};
   Append(kA, 2, 1, {Stamp(70), Payload(EncodeWrites(std::span(&write, 1)))});
-  eras.OnDurable(kA, PersistSeq(2));
+  eras.record.OnDurable(kA, PersistSeq(2));
   AskGet(kA, 1);
-  eras.OnQuery(kA, RequestId(1), 100);
+  eras.clients.OnQuery(kA, RequestId(1), 100);
   Tell(kA, 1, Shows({0, 70, 1}, 100), Vector(1));
   EXPECT_EQ(found(), "CONN-6");
 }
 
 TEST_F(EraChecks, AnEntryIsNotSentBeforeItIsDurable) {
   Append(kA, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnLeft(kA, kCarts, {0, EraEntries{kOne, {}, {PutEntry(70, "k", "v")}}});
+  eras.OnGossipLeft(kA, kCarts, {0, EraEntries{kOne, {}, {PutEntry(70, "k", "v")}}});
   EXPECT_EQ(found(), "SW-20b");
 }
 
@@ -255,7 +255,7 @@ TEST_F(EraChecks, AWriteFindsWhatItsClientHasSeen) {
   AskPut(kB, 1, {0, Vector(1)});
   eras.OnWrite(kB, PersistSeq(3),
                AppendOrigin{kCarts, 0, OriginId(2), OriginSeq(1), {PutEntry(80, "k", "v")}});
-  eras.OnDurable(kB, PersistSeq(3));
+  eras.record.OnDurable(kB, PersistSeq(3));
   VersionVector shown = Vector(1);
   shown.Raise(OriginId(2), OriginSeq(1));
   Tell(kB, 1, {}, shown);
@@ -266,14 +266,15 @@ TEST_F(EraChecks, AnEntryFarAheadOfTheDateIsNotTaken) {
   const Stamp late = FirstStampOf({Seconds(10).ns});
   Append(kA, 2, 1, PutEntry(late.value(), "k", "v"));
   // One that has just been agreed on is not held against a node.
-  for (int step = 0; step < 2; ++step) eras.OnDate(kB, WallTime{Milliseconds(9499).ns}, MonoTime{});
+  for (int step = 0; step < 2; ++step)
+    eras.logs.OnClusterTime(kB, WallTime{Milliseconds(9499).ns}, MonoTime{});
   Append(kB, 2, 1, PutEntry(late.value(), "k", "v"));
   EXPECT_EQ(found(), "I-67");
 }
 
 TEST_F(EraChecks, WhatWasSaidToBeHeldIsHeldAfterARestart) {
   Make();
-  eras.OnLeft(kA, kCarts, {0, EraHave{.have = Vector(1)}});
+  eras.OnGossipLeft(kA, kCarts, {0, EraHave{.have = Vector(1)}});
   eras.OnCrash(kA, PersistSeq(2));
   Recovered recovered;
   recovered.groups.emplace_back().group = kCarts;
@@ -292,7 +293,7 @@ TEST_F(EraChecks, AWriteForTwoIsNotAcknowledgedByOne) {
 TEST_F(EraChecks, AReadShowsTheMergeOfItsVector) {
   Make();
   const KvReply absent = ReplyToBatch({{.results = {{.status = OpStatus::kNotFound}}}});
-  eras.OnShown(kA, {kCarts, 0}, Payload(GetTxn("k")), absent, Vector(1));
+  eras.clients.OnScanned(kA, {kCarts, 0}, Payload(GetTxn("k")), absent, Vector(1));
   EXPECT_EQ(found(), "SW-16");
 }
 
@@ -307,7 +308,7 @@ TEST_F(EraChecks, AQuorumReadMissesNothingThatAMajorityHeld) {
   AskPut(kA, 1);
   Make();
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   Tell(kA, 1, {}, Vector(1));
   AskGet(kB, 1, {}, ReadLevel::kQuorum);
   Tell(kB, 1, {.status = OpStatus::kNotFound}, {});
@@ -320,7 +321,7 @@ TEST_F(EraChecks, AWriteComesAfterWhatItsClientHasSeen) {
   two.Raise(OriginId(2), OriginSeq(1));
   eras.OnWrite(kB, PersistSeq(2),
                AppendOrigin{kCarts, 0, OriginId(2), OriginSeq(1), {PutEntry(60, "k", "v")}});
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   AskPut(kB, 1, {0, Vector(1)});
   Tell(kB, 1, {}, two);
   EXPECT_EQ(found(), "TOKEN-1");
@@ -331,7 +332,7 @@ TEST_F(EraChecks, ATokenForgetsNothing) {
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
   eras.OnWrite(kB, PersistSeq(3),
                AppendOrigin{kCarts, 0, OriginId(2), OriginSeq(1), {PutEntry(80, "k", "v")}});
-  eras.OnDurable(kB, PersistSeq(3));
+  eras.record.OnDurable(kB, PersistSeq(3));
   AskPut(kB, 1, {0, Vector(1)});
   VersionVector own;
   own.Raise(OriginId(2), OriginSeq(1));
@@ -342,7 +343,7 @@ TEST_F(EraChecks, ATokenForgetsNothing) {
 TEST_F(EraChecks, EqualVectorsAreEqualStates) {
   Make();
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   eras.OnState(kA, {kCarts, 0}, Vector(1), Index(3), Digest{5});
   eras.OnState(kB, {kCarts, 0}, Vector(1), Index(3), Digest{6});
   EXPECT_EQ(found(), "SW-16");
@@ -351,7 +352,7 @@ TEST_F(EraChecks, EqualVectorsAreEqualStates) {
 TEST_F(EraChecks, TombstonesStayWhileSomebodyLacksAnOlderEntry) {
   Make();
   Append(kB, 2, 1, PutEntry(70, "k", "v"));
-  eras.OnDurable(kB, PersistSeq(2));
+  eras.record.OnDurable(kB, PersistSeq(2));
   eras.OnCollect(kA, kCarts, Encode(Collect{0, Stamp(69), Vector(1)}));
   EXPECT_EQ(found(), "");
   eras.OnCollect(kA, kCarts, Encode(Collect{0, Stamp(70), Vector(1)}));  // the third one lacks it
@@ -375,7 +376,7 @@ TEST_F(EraChecks, EntriesAreKeptForWhoeverLacksThem) {
 
 TEST_F(EraChecks, ALostMemberStaysLostAfterItsDiskIsWiped) {
   Make();
-  eras.OnLost(kA);
+  eras.record.disks.OnLost(kA);
   eras.OnWiped(kA);
   eras.OnCollect(kB, kCarts, Encode(Collect{0, Stamp(70), {}}));
   EXPECT_EQ(found(), "");
@@ -384,17 +385,17 @@ TEST_F(EraChecks, ALostMemberStaysLostAfterItsDiskIsWiped) {
 TEST_F(EraChecks, WhoHasFoundItsRowsToBeOthersReadsNone) {
   const auto ask = [&](std::uint64_t id) {
     AskGet(kA, id);
-    eras.OnQuery(kA, RequestId(id), 0);
+    eras.clients.OnQuery(kA, RequestId(id), 0);
   };
   Make();
-  eras.OnSaying(kA, kCarts, {0, EraHave{}});
+  eras.convergence.OnGossip(kA, kCarts, {0, EraHave{}});
   ask(1);
   EXPECT_EQ(found(), "");
-  eras.OnSaying(kA, kCarts, {0, EraHave{.have = {}, .spoiled = true}});
-  eras.OnMapChosen(kA, kCarts);
+  eras.convergence.OnGossip(kA, kCarts, {0, EraHave{.have = {}, .spoiled = true}});
+  eras.convergence.OnStateChosen(kA, kCarts);
   ask(2);
   EXPECT_EQ(found(), "");
-  eras.OnSaying(kA, kCarts, {0, EraHave{.have = {}, .spoiled = true}});
+  eras.convergence.OnGossip(kA, kCarts, {0, EraHave{.have = {}, .spoiled = true}});
   ask(3);
   EXPECT_EQ(found(), "SW-16");
 }
@@ -402,14 +403,14 @@ TEST_F(EraChecks, WhoHasFoundItsRowsToBeOthersReadsNone) {
 TEST_F(EraChecks, EntriesGoWhenTheyAreManyAndOneMajorityHoldsAllThatEverWent) {
   EraOptions options;
   options.keep_most = 1;
-  Eras strict(verdicts, options);
+  EraCheckers strict(verdicts, options);
   const OriginId two(2);
   ResetLog born{kCarts, {}};
   born.start.configuration = ConfigurationOf({kA, kB, NodeId(3)});
   born.start.mode.mode = Mode::kEventual;
   const auto write = [&](NodeId node, const LogRecord& record) {
     strict.OnWrite(node, PersistSeq(1), record);
-    strict.OnDurable(node, PersistSeq(1));
+    strict.record.OnDurable(node, PersistSeq(1));
   };
   const auto drop = [&](OriginId origin) {
     write(kA, DropOriginPrefix{kCarts, 0, origin, {OriginSeq(1), Stamp(70), {}}});
@@ -433,10 +434,10 @@ TEST_F(EraChecks, WhoSkipsEntriesDoesNotSayThatItHoldsThem) {
   Make();
   const DropOriginPrefix skip{kCarts, 0, kOne, {OriginSeq(1), Stamp(70), {}}, true};
   eras.OnWrite(NodeId(3), PersistSeq(2), skip);
-  eras.OnDurable(NodeId(3), PersistSeq(2));
-  eras.OnLeft(NodeId(3), kCarts, {0, EraHave{}});
+  eras.record.OnDurable(NodeId(3), PersistSeq(2));
+  eras.OnGossipLeft(NodeId(3), kCarts, {0, EraHave{}});
   EXPECT_EQ(found(), "");
-  eras.OnLeft(NodeId(3), kCarts, {0, EraHave{.have = Vector(1)}});
+  eras.OnGossipLeft(NodeId(3), kCarts, {0, EraHave{.have = Vector(1)}});
   EXPECT_EQ(found(), "SW-20b");
 }
 

@@ -3,6 +3,7 @@
 
 #include "engine/kv/expire.h"
 #include "sim/check/connections.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/late_writes.h"
 #include "sim/check/own_writes.h"
 #include "sim/history/reference_model.h"
@@ -94,9 +95,9 @@ class LateWriteChecks : public ::testing::Test {
   std::map<NodeId, OriginPlace> last;
   Verdicts verdicts;
   SerialChecker serial{KvLimits{}, verdicts};
-  Eras eras{verdicts};
-  LateWriteCheck check{verdicts, eras};
-  ConnectionCheck connections{verdicts, serial, eras, {.nodes = 3, .late = &check}};
+  EraCheckers eras{verdicts};
+  LateWriteCheck check{verdicts, eras.record};
+  ConnectionCheck connections{verdicts, serial, eras.record, {.nodes = 3, .late = &check}};
   std::optional<OwnWritesCheck> own_writes;
 };
 
@@ -190,7 +191,7 @@ TEST_F(LateWriteChecks, OnlyALostNodeIsFreedBeforeItHasDrained) {
   EXPECT_EQ(check.Unsettled(kC, kGroup), "group 0: n3 has not settled era 0");
   CommitLate(SettleDebt{0, kC, Index(2)});
   EXPECT_EQ(check.Unsettled(kC, kGroup), std::nullopt);
-  eras.OnLost(kB);
+  eras.record.disks.OnLost(kB);
   CommitLate(CancelDebts{kB});
   check.OnEnd();
   EXPECT_EQ(found(), "");
@@ -343,16 +344,16 @@ TEST_F(LateWriteChecks, AFallbackWriteIsNotInTheRaftLogAsWell) {
 // Each of `reporters` has merged the empty cut behind the fence.
 std::string EndEraWithout(const NodeSet& absent, const NodeSet& reporters) {
   Verdicts verdicts;
-  Eras eras(verdicts);
+  EraCheckers eras(verdicts);
   const Configuration members = ConfigurationOf({kA, kB, kC});
   ModeState mode{Mode::kEventual, 0, 2, Phase::kFenced, Index(1), Index(2)};
   mode.absent = absent;
-  eras.OnBegun({kGroup, 0}, members, {}, {});
+  eras.record.history.OnBegun({kGroup, 0}, members, {}, {});
   eras.OnMode(kA, kGroup, mode, members);
   EraHave report;
   report.fence = mode.fence;
   report.still = true;
-  for (const NodeId node : reporters) eras.OnLeft(node, kGroup, {0, report});
+  for (const NodeId node : reporters) eras.OnGossipLeft(node, kGroup, {0, report});
   eras.OnEnded({kGroup, 0}, Index(3), {});
   return verdicts.first().value_or(Violation()).id;
 }

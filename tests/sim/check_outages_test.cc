@@ -10,6 +10,7 @@
 #include "engine/rows/row.h"
 #include "sim/check/conflicts.h"
 #include "sim/check/era_rows.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/flow_control.h"
 #include "sim/check/invariants/ghost_cluster.h"
 #include "sim/check/timestamp_lag.h"
@@ -60,7 +61,8 @@ class ConcurrentPutChecks : public ::testing::Test {
     merged.Raise(origin, OriginSeq(1));
   }
   void ShowRow(std::string_view row, const EraRowsCheck::Counts& reported) {
-    EraRowsCheck(verdicts, eras).OnState(kA, kCartsEra, {merged, Index(), {{"k", row}}, reported});
+    EraRowsCheck(verdicts, eras.record)
+        .OnState(kA, kCartsEra, {merged, Index(), {{"k", row}}, reported});
   }
   void RecordLoss(const Version& loser) {
     const MapChange change{Table::kLost, TombstoneKey(loser, "k"), StoredRow(kWinner, "")};
@@ -68,8 +70,8 @@ class ConcurrentPutChecks : public ::testing::Test {
   }
 
   Verdicts verdicts;
-  Eras eras{verdicts};
-  ConflictCheck conflicts{verdicts, eras};
+  EraCheckers eras{verdicts};
+  ConflictCheck conflicts{verdicts, eras.record};
   VersionVector merged;
 };
 

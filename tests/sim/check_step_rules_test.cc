@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/kv/expire.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/steps/step_checks.h"
 #include "tests/engine/replica_fixture.h"
 
@@ -20,7 +20,7 @@ Recovered InMode(Mode mode) {
 
 struct Checked {
   explicit Checked(const Recovered& recovered) : node(recovered, ReplicaFixture::DefaultOptions()) {
-    eras.OnBegun({kGroup, 0}, node.Group().configuration(), Index(), {});
+    eras.record.history.OnBegun({kGroup, 0}, node.Group().configuration(), Index(), {});
     checks.OnBoot(recovered);
   }
   void Step(const Input& input) {
@@ -55,8 +55,8 @@ struct Checked {
 
   ReplicaFixture node;
   Verdicts verdicts;
-  Eras eras{verdicts};
-  StepChecks checks{verdicts, eras};
+  EraCheckers eras{verdicts};
+  StepChecks checks{verdicts, eras.record};
 };
 
 ClientRequests OneRequest(RequestKind kind) {

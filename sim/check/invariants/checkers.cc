@@ -69,7 +69,7 @@ void Checkers::OnCrash(GhostNode& node, PersistSeq surviving) {
 
 void Checkers::OnDurable(GhostNode& node, PersistSeq upto) {
   recovery.OnDurable(node);
-  eras.OnDurable(node.id, upto);
+  eras.record.OnDurable(node.id, upto);
   old_disks.OnDurable(node, upto);
   node.disk.SetDurable(upto);
   MakeDurable(node, upto);
@@ -97,14 +97,14 @@ void Checkers::OnStep(const ObservedStep& step, const Effects& effects) {
   for (const Effect& effect : effects) {
     const auto* persist = std::get_if<Persist>(&effect);
     if (persist == nullptr) continue;
-    if (retention.CountLogged(node, *persist)) eras.OnLogsLarge();
+    if (retention.CountLogged(node, *persist)) eras.collection.OnLogsLarge();
     recovery.OnWrite(node, persist->seq);
     for (const LogRecord& record : persist->records) OnRecord(step, persist->seq, record);
     node.disk.Wrote(persist->seq);
   }
   if (node.disk.durable_upto() != PersistSeq()) MakeDurable(node, node.disk.durable_upto());
   old_disks.OnStep(step);
-  if (old_disks.ActsUnaware(step, effects)) eras.OnActedUnaware(node.id);
+  if (old_disks.ActsUnaware(step, effects)) eras.record.history.OnActedUnaware(node.id);
   for (const GroupView& view : step.views) OnView(step, node.ReplicaOf(view.group), view);
   for (const Effect& effect : effects) OnEffect(step, effect);
   CheckServing(step, effects);
@@ -150,7 +150,7 @@ void Checkers::OnInput(const ObservedStep& step) {
   } else if (const auto* opened = step.InputAs<SnapshotOpened>()) {
     retention.OnOpened(node.ReplicaOf(opened->group), *opened);
   } else if (const auto* switched = step.InputAs<GenerationSwitched>()) {
-    eras.OnMapReplaced(node.id, switched->group);
+    eras.record.planted.OnStateReplaced(node.id, switched->group);
     damage.OnSwitched(node.id, *switched);
   } else if (step.InputAs<PersistFailed>() != nullptr) {
     promises.OnDiskFailed(node.id);
@@ -171,9 +171,9 @@ void Checkers::OnRequest(GhostNode& node, const ClientRequest& request) {
       request.kind == RequestKind::kSwitchMode || request.kind == RequestKind::kSetQuota ||
       request.kind == RequestKind::kLate || (is_write && request.session != SessionId());
   if (!needs_log && replica.last_view.eventual) {
-    eras.OnRequest(node.id, request);
+    eras.clients.OnRequest(node.id, request);
   } else if (!needs_log && is_write) {
-    eras.OnWriteBeforeEra(node.id, request);
+    eras.clients.OnWriteBeforeEra(node.id, request);
   }
   requests.OnRequest(replica, request);  // in any mode: it may wait until a switch has ended
 }
@@ -255,7 +255,7 @@ void Checkers::OnEffect(const ObservedStep& step, const Effect& effect) {
                     [&](const FlushMap& e) { retention.OnFlush(node.id, e.id); },
                     [&](const InstallChunk& e) { snapshots.OnInstall(node.ReplicaOf(e.group), e); },
                     [&](const SwitchGeneration& e) {
-                      eras.OnMapChosen(node.id, e.group);
+                      eras.convergence.OnStateChosen(node.id, e.group);
                       machines.OnStateReplaced(node.ReplicaOf(e.group));
                     },
                     [&](const MergeEntries& e) { CheckBatchSize(node, e); },
@@ -269,7 +269,7 @@ void Checkers::OnEffect(const ObservedStep& step, const Effect& effect) {
 void Checkers::OnSend(const ObservedStep& step, const Send& send) {
   if (send.message.group == kEveryGroup) return;  // checked item by item when it leaves
   if (const auto* gossip = std::get_if<EraGossip>(&send.message.message))
-    return eras.OnSaying(step.node.id, send.message.group, *gossip);
+    return eras.convergence.OnGossip(step.node.id, send.message.group, *gossip);
   const GhostReplica& replica = step.node.ReplicaOf(send.message.group);
   CheckTermSent(step, replica, send);
   promises.OnSend(replica, send.message);
@@ -286,8 +286,9 @@ void Checkers::OnApply(const ObservedStep& step, const Apply& apply) {
   for (const Entry& entry : apply.entries) {
     if (apply.group != kSystemGroup) switch_marks.OnApply(id, apply.group, at, entry);
     if (entry.kind == EntryKind::kCollect) eras.OnCollect(id, apply.group, entry.payload.bytes());
-    if (entry.kind == EntryKind::kStrip) eras.OnStrip(apply.group, entry.payload.bytes());
-    if (entry.kind == EntryKind::kSwitchStep) eras.OnCut(apply.group, entry.payload.bytes());
+    if (entry.kind == EntryKind::kStrip)
+      eras.record.history.OnStrip(apply.group, entry.payload.bytes());
+    if (entry.kind == EntryKind::kSwitchStep) eras.OnSwitchStep(apply.group, entry.payload.bytes());
     at = Next(at);
   }
   machines.CheckEntries(replica, apply);
@@ -301,10 +302,11 @@ void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
   if (!replica.last_view.eventual && !view.eventual) return requests.OnQuery(replica, query);
   // A node that was declared lost, left out, or rolled back without noticing does not know how the era ended.
   const EraId era{query.group, view.era};
-  if (!eras.IsLost(step.node.id) && !eras.IsAbsent(step.node.id, era) &&
-      !eras.HasActedUnaware(step.node.id, era))
+  if (!eras.record.disks.IsLost(step.node.id) && !eras.record.history.IsAbsent(step.node.id, era) &&
+      !eras.record.history.HasActedUnaware(step.node.id, era))
     dates.OnRead(era, query.date_ms);
-  for (const QueryItem& item : query.items) eras.OnQuery(step.node.id, item.request, query.date_ms);
+  for (const QueryItem& item : query.items)
+    eras.clients.OnQuery(step.node.id, item.request, query.date_ms);
 }
 
 void Checkers::OnMessageLeft(GhostNode& node, NodeId to, const PeerMessage& message) {
@@ -356,16 +358,17 @@ void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
         snapshots.OnLeft(replica, m);
       },
       [&](const SnapshotReply& m) {
-        if (m.verdict == SnapshotVerdict::kNeeds) eras.OnStateAsked(id, replica.group);
+        if (m.verdict == SnapshotVerdict::kNeeds)
+          eras.convergence.CheckSnapshotRequest(id, replica.group);
         if (m.verdict == SnapshotVerdict::kHolds) promises.OnAckLeft(replica, to, m.term, m.match);
       },
       [&](const TimeoutNow& m) { leaders.OnLeaderMessageLeft(replica, m.term); },
       [&](const ReadIndexReply& m) { requests.OnLeft(replica, m); },
       [&](const ForwardReply& m) { requests.OnLeft(replica, m); },
       [&](const EraGossip& m) {
-        if (!replica.dropped) eras.OnLeft(id, replica.group, m);
+        if (!replica.dropped) eras.OnGossipLeft(id, replica.group, m);
       },
-      [&](const RowsReply&) { eras.OnRowsSent(id, replica.group); },
+      [&](const RowsReply&) { eras.OnRowsLeft(id, replica.group); },
       Skip<Heartbeat, HeartbeatReply, VoteReply, ReadIndexRequest, Forward, ClockNotice,
            VersionNotice, InspectRequest, InspectReply, TransferRequest, DigestReport,
            AdapterNotice, DiskNotice, RemovalNotice, RepairRequest, RepairReply, OriginRequest,

@@ -4,6 +4,7 @@
 //   reported, and failure fingerprints depend on that.
 #pragma once
 #include "sim/check/elections.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/commits.h"
 #include "sim/check/invariants/damage.h"
 #include "sim/check/invariants/links.h"
@@ -31,12 +32,12 @@ class Checkers {
 
   GhostCluster cluster;
   Elections elections;
-  Eras eras;
+  EraCheckers eras;
   Standings standings;
   Dates dates;
   SwitchMarks switch_marks;
   CommitCheck commits;
-  DamageCheck damage{eras};
+  DamageCheck damage{eras.record};
   LinkCheck links;
   PromiseCheck promises;
   LeaderCheck leaders{promises};
@@ -46,7 +47,7 @@ class Checkers {
   RequestCheck requests;
   RetentionCheck retention;
   SnapshotCheck snapshots{eras};
-  StateMachineCheck machines{eras};
+  StateMachineCheck machines{eras.record};
 
  private:
   Verdicts& verdicts_;

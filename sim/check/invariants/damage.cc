@@ -71,14 +71,14 @@ void DamageCheck::OnRebuildStep(const ObservedStep& step, const RebuildStep& wor
                           std::holds_alternative<rebuild::TakeRows>(work.operation);
   const bool is_diverged =
       std::holds_alternative<rebuild::CopyRows>(work.operation)
-          ? eras_.IsSpoiled(step.node.id, work.group)
-          : takes_page && frame != nullptr && eras_.IsSpoiled(frame->from, work.group);
+          ? eras_.planted.MayBeAt(step.node.id, work.group)
+          : takes_page && frame != nullptr && eras_.planted.MayBeAt(frame->from, work.group);
   if (is_diverged) copies.emplace(work.group, work.generation);
 }
 
 void DamageCheck::OnSwitched(NodeId node, const GenerationSwitched& switched) {
   if (nodes_[node.value()].copies_of_diverged_rows.erase({switched.group, switched.generation}) > 0)
-    eras_.OnSpoiled(node, switched.group);
+    eras_.planted.OnPlanted(node, switched.group);
 }
 
 void DamageCheck::OnStep(const ObservedStep& step) {
@@ -99,7 +99,7 @@ void DamageCheck::OnStep(const ObservedStep& step) {
   } else if (const auto* run = step.InputAs<OriginRead>()) {
     const GhostReplica& replica = node.ReplicaOf(run->group);
     const bool needed = !replica.dropped && run->era >= replica.last_view.era;
-    CheckStoreRead(step, {run->ok, needed && !repairs_log && !eras_.HasLostMap(node.id)},
+    CheckStoreRead(step, {run->ok, needed && !repairs_log && !eras_.disks.HasLostState(node.id)},
                    state.damaged_log_reads.erase(run->id) > 0);
   } else if (const std::optional<StoreRead> work = StateReadOf(step)) {
     CheckStoreRead(step, *work, std::exchange(state.read_damaged_state, false));

@@ -4,14 +4,14 @@
 #include <set>
 #include <utility>
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
 
 class DamageCheck {
  public:
-  explicit DamageCheck(Eras& eras) : eras_(eras) {}
+  explicit DamageCheck(EraRecord& eras) : eras_(eras) {}
 
   void OnBoot(NodeId node);
   void OnLogRead(const GhostNode& node, PortRequest request, bool damaged, bool ok);
@@ -28,7 +28,7 @@ class DamageCheck {
     bool is_repairing_log = false;
     std::set<std::pair<GroupId, Generation>> copies_of_diverged_rows;
   };
-  Eras& eras_;
+  EraRecord& eras_;
   Places<State> nodes_;
 };
 

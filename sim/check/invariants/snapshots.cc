@@ -23,7 +23,8 @@ void SnapshotCheck::OnBoot(const GhostNode& node) {
 void SnapshotCheck::OnRecovered(const GhostReplica& replica, const RecoveredGroup& group) {
   const Index start = group.start.entry.index;
   stores_[replica] = {true, group.start.generation, group.applied.index, {}};
-  replica.Expect(Check::kNoGap, start <= group.applied.index || eras_.HasLostMap(replica.node.id),
+  replica.Expect(Check::kNoGap,
+                 start <= group.applied.index || eras_.record.disks.HasLostState(replica.node.id),
                  "the log begins after ", start, " but the state store holds only up to ",
                  group.applied.index);
 }
@@ -127,14 +128,14 @@ void SnapshotCheck::OnLeft(const GhostReplica& replica, const SnapshotChunk& chu
                  entry, ", which was never committed");
   if (chunk.mode.mode == Mode::kStrong) {
     CheckChunk(replica, entry, chunk.number, chunk.rows.digest());
-    eras_.OnStrongStateSent(replica.node.id, replica.group);
+    eras_.record.planted.OnStateSent(replica.node.id, replica.group);
   } else {  // its content also depends on a vector
-    eras_.OnStateSent(replica.node.id, {replica.group, chunk.mode.era}, chunk.name.merged);
+    eras_.OnSnapshotLeft(replica.node.id, {replica.group, chunk.mode.era}, chunk.name.merged);
   }
 }
 
 void SnapshotCheck::OnInstall(const GhostReplica& replica, const InstallChunk& chunk) {
-  if (eras_.IsEventualAt(replica.group, chunk.entry.index)) return;
+  if (eras_.record.history.IsEventualAt(replica.group, chunk.entry.index)) return;
   CheckChunk(replica, chunk.entry, chunk.number, chunk.rows.digest());
 }
 

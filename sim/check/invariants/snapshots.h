@@ -5,14 +5,14 @@
 #include <set>
 #include <tuple>
 
-#include "sim/check/eras.h"
+#include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
 
 class SnapshotCheck {
  public:
-  explicit SnapshotCheck(Eras& eras) : eras_(eras) {}
+  explicit SnapshotCheck(EraCheckers& eras) : eras_(eras) {}
 
   void OnBoot(const GhostNode& node);
   void OnRecovered(const GhostReplica& replica, const RecoveredGroup& group);
@@ -43,7 +43,7 @@ class SnapshotCheck {
   void CheckReceived(const GhostReplica& replica, const LogStart& start, const char* verb);
   void CheckChunk(const GhostReplica& replica, EntryId entry, std::uint64_t number, Digest rows);
 
-  Eras& eras_;
+  EraCheckers& eras_;
   PerReplica<Store> stores_;
   std::map<std::tuple<GroupId, Index, std::uint64_t>, Digest> chunks_;  // as first seen
   std::set<GroupId> diverged_;

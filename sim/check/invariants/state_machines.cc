@@ -67,7 +67,8 @@ void StateMachineCheck::OnView(const GhostReplica& replica, const GroupView& vie
 
 void StateMachineCheck::OnApplied(const GhostReplica& replica, EntryId applied, Digest digest) {
   CheckAppliedIsCommitted(replica, applied);
-  if (eras_.IsEventualAt(replica.group, applied.index)) return;  // the log does not decide its rows
+  if (eras_.history.IsEventualAt(replica.group, applied.index))
+    return;  // the log does not decide its rows
   if (const std::optional<Digest> known = replica.ghost.MachineAt(applied.index)) {
     replica.Expect(Check::kSameState, *known == digest, "its state at ", applied.index,
                    " has digest ", digest.value, "; expected ", known->value,

@@ -1,14 +1,14 @@
 // sim/check/invariants/state_machines.h — every node applies the committed entries in order, and
 // reaches the same state (I-7, I-15, I-52, I-55).
 #pragma once
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/invariants/ghost_cluster.h"
 
 namespace quorate::sim {
 
 class StateMachineCheck {
  public:
-  explicit StateMachineCheck(const Eras& eras) : eras_(eras) {}
+  explicit StateMachineCheck(const EraRecord& eras) : eras_(eras) {}
 
   void OnBoot(const GhostNode& node) { states_.Reset(node); }
   void OnRecovered(const GhostReplica& replica, EntryId applied);
@@ -26,7 +26,7 @@ class StateMachineCheck {
     Index next;  // to apply; 0 if unknown
     std::optional<std::pair<EntryId, Digest>> last_seen;
   };
-  const Eras& eras_;
+  const EraRecord& eras_;
   PerReplica<State> states_;
 };
 

@@ -12,7 +12,8 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
   if (collect.upto <= step.era->collector().horizon()) return;  // a further page
   const VersionVector needs = step.Expand(collect.needs);
   const auto may_be_unknown = [&](WriterId writer) {
-    return step.eras.IsOfRestoredNode(step.era_id(), writer) && !Contains(collect.named, writer);
+    return step.eras.history.IsOfRestoredNode(step.era_id(), writer) &&
+           !Contains(collect.named, writer);
   };
   VersionVector older;
   for (const auto& [origin, stamps] : ledger.stamps) {
@@ -44,7 +45,7 @@ void CheckRelease(const GroupStep& step, const VersionVector& released,
                   const VersionVector& earlier) {
   const auto holds = [&](NodeId voter, const VersionVector& entries) {
     return std::ranges::all_of(entries.origins(), [&](const OriginAt& last) {
-      return step.eras.HoldsOrLost(voter, step.era_id(), last);
+      return step.eras.disks.HoldsOrLost(voter, step.era_id(), last);
     });
   };
   const auto holds_new = [&](NodeId voter) { return holds(voter, released); };
@@ -76,7 +77,8 @@ void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVecto
 }
 
 VersionVector FloorOf(const GroupStep& step, std::uint32_t era, const EraHave& report) {
-  return step.eras.Expand({step.raft.group(), era}, report.refresh_floor.value_or(report.have));
+  return step.eras.history.Expand({step.raft.group(), era},
+                                  report.refresh_floor.value_or(report.have));
 }
 
 }  // namespace
@@ -104,7 +106,7 @@ void CollectionRules::OnStep(const GroupStep& step, std::map<EraId, CollectionLe
     kCollectionRule(step, std::exchange(horizon_at_fence_, horizon).value_or(horizon) == horizon,
                     "counts on a collection that its fence has voided");
   }
-  if (step.era == nullptr || !step.eras.IsTracked(step.era_id())) return;
+  if (step.era == nullptr || !step.eras.history.IsTracked(step.era_id())) return;
   CollectionLedger& ledger = ledgers[step.era_id()];
   step.Emitted<Prepare>(
       [&](const Prepare&) { merged_.Join(step.Expand(step.era->logs().merged())); });
@@ -139,7 +141,7 @@ void CollectionRules::OnAppend(const GroupStep& step, const AppendOrigin& append
     seen.Raise(dot.origin, dot.seq);
     kCollectionRule(step,
                     (seen.Covers(floor_) && seen.Covers(ledger.floors[step.raft.self()])) ||
-                        step.eras.WasRestored(step.raft.self(), step.era_id()),
+                        step.eras.history.WasRestored(step.raft.self(), step.era_id()),
                     "refreshes a key before it has merged what it has acknowledged");
   }
 }

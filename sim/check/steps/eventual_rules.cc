@@ -8,9 +8,9 @@ constexpr StepRule<Check::kEventualRules> kEventualRule;
 // The node may have deleted a sealed log, or never have had it, but its rows show the entries.
 void CheckClockIsPastSeals(const GroupStep& step) {
   if (step.keeps_era() && step.raft.applied() == step.before.applied) return;
-  const CreatedLogs* const logs = step.eras.PlainLogsOf(step.era_id());
+  const CreatedLogs* const logs = step.eras.history.LiveLogsOf(step.era_id());
   if (logs == nullptr) return;
-  const VersionVector sealed = step.eras.SealedAt(step.era_id(), step.raft.applied());
+  const VersionVector sealed = step.eras.history.SealedAt(step.era_id(), step.raft.applied());
   for (const OriginAt& end : sealed.origins()) {
     const auto log = logs->find(end.origin);
     if (log == logs->end() || end.seq.value() > log->second.size()) continue;
@@ -66,7 +66,7 @@ void EventualRules::OnStep(const GroupStep& step) {
     const RequestKind kind = open->request.kind;
     Token token;
     if (reply->outcome.token.empty() ||
-        !step.eras.DecodeToken(step.raft.group(), reply->outcome.token.bytes(), token) ||
+        !step.eras.history.DecodeToken(step.raft.group(), reply->outcome.token.bytes(), token) ||
         token.era != step.era->era())
       continue;
     if (kind == RequestKind::kRead || kind == RequestKind::kStaleRead)

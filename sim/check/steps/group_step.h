@@ -8,7 +8,7 @@
 
 #include "engine/eventual/token.h"
 #include "engine/replica.h"
-#include "sim/check/eras.h"
+#include "sim/check/eras/record.h"
 #include "sim/check/invariants/reporter.h"
 
 namespace quorate::sim {
@@ -66,7 +66,7 @@ class OverdueTimer {
 
 struct GroupStep {
   const Reporter& reporter;
-  const Eras& eras;
+  const EraRecord& eras;
   const Replica& replica;
   const Raft& raft;
   const Era* era;  // nullptr: it has no state in an eventual era
@@ -78,7 +78,9 @@ struct GroupStep {
   const Options& options() const { return replica.options(); }
   WallTime date() const { return replica.clock().DateAt(now); }
   EraId era_id() const { return {raft.group(), raft.mode().era}; }
-  VersionVector Expand(const VersionVector& vector) const { return eras.Expand(era_id(), vector); }
+  VersionVector Expand(const VersionVector& vector) const {
+    return eras.history.Expand(era_id(), vector);
+  }
   bool installs_state() const { return raft.log().start().generation != before.generation; }
   bool keeps_leading() const { return before.leads && raft.leads() && before.term == raft.term(); }
   bool keeps_era() const { return era != nullptr && before.standing.era == era->era(); }

@@ -71,7 +71,7 @@ void ProposalRules::OnStep(const GroupStep& step) {
   step.Received<EraGossip>([&](const EraGossip& gossip) {
     const auto* const report = std::get_if<EraHave>(&gossip.message);
     if (report == nullptr) return;
-    const VersionVector have = step.eras.Expand({raft.group(), gossip.era}, report->have);
+    const VersionVector have = step.eras.history.Expand({raft.group(), gossip.era}, report->have);
     VersionVector& least =
         reports_.try_emplace({step.traffic.from, gossip.era, report->members}, have).first->second;
     if (!have.Covers(least)) least.Meet(have);
@@ -147,7 +147,7 @@ void ProposalRules::CheckMembers(const GroupStep& step, Index index) const {
 // A quorum of the new voters must find what a quorum of any earlier configuration has acknowledged, and what a leaver alone has.
 void ProposalRules::CheckHandover(const GroupStep& step, const Configuration& from,
                                   const Configuration& to) const {
-  if (!step.eras.IsTracked(step.era_id())) return;
+  if (!step.eras.history.IsTracked(step.era_id())) return;
   const auto report_of = [&](NodeId node) -> const VersionVector* {
     const auto found = reports_.find({node, step.era_id().era, from.epoch});
     return found == reports_.end() ? nullptr : &found->second;
@@ -157,7 +157,7 @@ void ProposalRules::CheckHandover(const GroupStep& step, const Configuration& fr
     // Only a direct change of the namespace's members brings back a node that has left the cluster.
     const bool has_left = !step.replica.catalogue().members().contains(node) &&
                           !step.replica.group(kSystemGroup)->configuration().IsMember(node);
-    return node == step.raft.self() || step.eras.IsLost(node) || has_left ||
+    return node == step.raft.self() || step.eras.disks.IsLost(node) || has_left ||
            std::ranges::none_of(step.replica.catalogue().origins(), has_origin);
   };
   const auto is_handed_over = [&](NodeId source) {
@@ -165,7 +165,7 @@ void ProposalRules::CheckHandover(const GroupStep& step, const Configuration& fr
     const VersionVector* const report = report_of(source);
     const auto holds_it = [&](NodeId voter) {
       const auto holds = [&](const OriginAt& last) {
-        return step.eras.HoldsOrLost(voter, step.era_id(), last);
+        return step.eras.disks.HoldsOrLost(voter, step.era_id(), last);
       };
       return !step.replica.catalogue().members().contains(voter) ||
              std::ranges::all_of(report->origins(), holds);

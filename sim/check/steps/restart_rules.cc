@@ -83,7 +83,7 @@ void RestartRules::CheckCompaction(const GroupStep& step) const {
         "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no flush has covered");
   });
   step.Recorded<DeleteOrigin>([&](const DeleteOrigin& deletion) {
-    if (!step.eras.IsKnown({deletion.group, deletion.era})) return;
+    if (!step.eras.history.IsKnown({deletion.group, deletion.era})) return;
     kRestartRule(step,
                  is_flushed && flush_.era == deletion.era &&
                      flush_.merged.SealedEndOf(deletion.origin) != OriginPlace(),
@@ -91,7 +91,7 @@ void RestartRules::CheckCompaction(const GroupStep& step) const {
                  " before a flush has covered its seal");
   });
   step.Recorded<DropEra>([&](const DropEra& drop) {
-    if (step.eras.IsKnown({drop.group, drop.era}))
+    if (step.eras.history.IsKnown({drop.group, drop.era}))
       kRestartRule(step, is_flushed && flush_.era > drop.era, "deletes the logs of era ", drop.era,
                    " before a flush has covered its end");
   });

@@ -22,17 +22,20 @@ void CheckSeals(const GroupStep& step, const Release& release) {
 }  // namespace
 
 void CheckSealRules(const GroupStep& step) {
-  if (step.era == nullptr || !step.eras.IsTracked(step.era_id())) return;
+  if (step.era == nullptr || !step.eras.history.IsTracked(step.era_id())) return;
   const Era& era = *step.era;
   kNoForkRule(step, era.forks().empty(), "finds that a log has forked");
-  kSealRule(step,
-            era.state().coverage().lost_refresh == Stamp() || step.eras.HasRestore(step.era_id()),
-            "is going to merge all logs again, although no node was restored");
+  kSealRule(
+      step,
+      era.state().coverage().lost_refresh == Stamp() || step.eras.history.HasRestore(step.era_id()),
+      "is going to merge all logs again, although no node was restored");
   // A repair also compacts as far as a peer has, which may have applied more.
   step.Recorded<DropOriginPrefix>([&](const DropOriginPrefix& drop) {
     if (drop.skips || drop.era != era.era()) return;
-    kSealRule(step, step.eras.Needed(step.era_id()).Holds({drop.origin, drop.upto.seq}),
-              "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no entry covers");
+    kSealRule(
+        step,
+        step.eras.history.At(step.era_id()).coverage.needed().Holds({drop.origin, drop.upto.seq}),
+        "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no entry covers");
   });
   step.Emitted<Prepare>([&](const Prepare&) {
     kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");

@@ -157,7 +157,7 @@ void SnapshotRules::CheckInstall(const GroupStep& step) const {
                 "forgets that its rows came from n", witness_);
   if (step.era == nullptr) return;
   const VersionVector whole = step.Expand(name.merged);
-  const VersionVector sealed = step.eras.SealedAt(step.era_id(), name.merged.seal());
+  const VersionVector sealed = step.eras.history.SealedAt(step.era_id(), name.merged.seal());
   for (const auto& [origin, log] : step.era->logs().all()) {
     const OriginSeq merged = whole.Of(origin);
     kSnapshotRule(

@@ -178,12 +178,12 @@ void CheckDeadline(StepSplitter& process, const Replica& replica, MonoTime now) 
 
 struct StepChecks::State {
   Verdicts& verdicts;
-  const Eras& eras;
+  const EraRecord& eras;
   std::map<NodeId, StepSplitter> processes = {};
   std::map<EraId, CollectionLedger> ledgers = {};
 };
 
-StepChecks::StepChecks(Verdicts& verdicts, const Eras& eras)
+StepChecks::StepChecks(Verdicts& verdicts, const EraRecord& eras)
     : state_(std::make_unique<State>(State{verdicts, eras})) {}
 StepChecks::~StepChecks() = default;
 

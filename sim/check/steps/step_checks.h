@@ -16,12 +16,12 @@ class Replica;
 
 namespace quorate::sim {
 
-class Eras;
+struct EraRecord;
 class Verdicts;
 
 class StepChecks {
  public:
-  StepChecks(Verdicts& verdicts, const Eras& eras);
+  StepChecks(Verdicts& verdicts, const EraRecord& eras);
   ~StepChecks();
 
   void OnBoot(const Recovered& recovered);
