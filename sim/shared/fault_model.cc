@@ -4,7 +4,6 @@
 #include <set>
 
 #include "engine/base/match.h"
-#include "sim/check/eras.h"
 #include "sim/check/eras/checkers.h"
 #include "sim/check/invariants/old_disks.h"
 #include "storage/keys.h"

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """The layer test and the symbol test catch what they are there for."""
+import contextlib
+import io
 import itertools
 import os
 import pathlib
@@ -10,6 +12,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
+import check_classes
 import check_layers
 import check_names
 import check_sources
@@ -247,6 +250,33 @@ class NamesTest(unittest.TestCase):
 
     def test_other_rooms_and_members_may_have_it(self):
         self.assertEqual(self.clashes({'node/a.cc': 'int Size();', 'net/a.cc': 'int Size();', 'node/b.cc': 'int B::Size() {'}), [])
+
+
+class ClassesTest(unittest.TestCase):
+    def counts(self, source):
+        return dict(check_classes.method_counts(source))
+
+    def test_each_kind_of_method_counts_once(self):
+        for method in ['void F();', 'int f() const { if (a) { G(); } return H(); }', 'A() : a_(1), b_{2}, c_{3} {}', '~A() = default;',
+                       'void F(B b = {}, C c = C());', 'bool operator==(const A&) const = default;', 'bool operator<(A a) { return F(); }',
+                       'template <class T = int>\nvoid F(T t) {}', 'std::function<void()> F();', '[[gnu::cold]] void F();']:
+            self.assertEqual(self.counts(f'class A : public B {{\n public:\n{method}\n{method}\nint x_;\n}};'), {'A': 2}, method)
+
+    def test_other_members_do_not_count(self):
+        for member in ['int a_ = F();', 'B b_{F(), G()};', 'std::function<void(int)> f_;', '// F();', 'const char* s_ = "}F();";',
+                       "int n_ = 1'000; char c_ = '}';", 'friend void F();', 'enum class E { kA = F() };', 'using G = void (*)();']:
+            self.assertEqual(self.counts(f'struct A {{\n{member}\nvoid F();\n}};'), {'A': 1}, member)
+
+    def test_a_nested_class_counts_on_its_own(self):
+        self.assertEqual(self.counts('struct A::Parts : B { struct C { void F(); }; void G(); void H(); };'), {'A::Parts': 2, 'C': 1})
+
+    def test_one_method_over_the_limit_fails(self):
+        for extra in [0, 1]:
+            with tempfile.TemporaryDirectory() as root, contextlib.redirect_stdout(io.StringIO()):
+                source = pathlib.Path(root) / 'sim/check/steps/a.cc'
+                source.parent.mkdir(parents=True)
+                source.write_text('class A {' + 'void F();' * (check_classes.MAX_METHODS + extra) + '};', encoding='utf-8')
+                self.assertEqual(check_classes.main([root]), extra)
 
 
 if __name__ == '__main__':

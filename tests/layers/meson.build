@@ -12,6 +12,7 @@ test(
   suite: 'layers',
 )
 test('names', py, args: [files('check_names.py'), meson.project_source_root()], suite: 'layers')
+test('classes', py, args: [files('check_classes.py'), meson.project_source_root()], suite: 'layers')
 test('layers_test', py, args: files('layers_test.py'), suite: 'layers')
 
 # Sanitizers and coverage bring symbols of their own.
