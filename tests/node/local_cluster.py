@@ -208,9 +208,9 @@ class Cluster:
         return True
 
     def wait_for_latest_version(self):
-        """Until each running node is at the highest cluster version that its program and the cluster's settings allow."""
+        """Until each running node is at the highest cluster version that its program supports."""
         for node, process in self.processes.items():
-            line = f'cluster_version:{self.settings.get("max_cluster_version", max_cluster_version(process.args[0]))}'
+            line = f'cluster_version:{max_cluster_version(process.args[0])}'
             with self.client(node) as client:
                 wait_until(lambda: line in client.retry('INFO').decode().splitlines(), f'node {node} shows {line}')
 

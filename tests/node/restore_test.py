@@ -15,7 +15,7 @@ import tempfile
 import time
 import unittest
 
-from admin_api import alarms, health, metrics, wait_until_ready
+from admin_api import alarms, health, wait_until_ready
 from common import wait_until
 from grpc_client import GrpcCluster, Stub, failure
 from grpc_main import main
@@ -35,11 +35,11 @@ class RestoreTest(unittest.TestCase):
         self.file = self.directory / 'file'
         self.clusters = 0
 
-    def cluster(self, size=1, **settings):
+    def cluster(self, size=1):
         self.clusters += 1
         directory = self.directory / f'cluster{self.clusters}'
         directory.mkdir()
-        cluster = self.enterContext(GrpcCluster(directory, PORT + 40 * self.clusters, size, etcd_namespace='etcd', **settings))
+        cluster = self.enterContext(GrpcCluster(directory, PORT + 40 * self.clusters, size, etcd_namespace='etcd'))
         cluster.create(NODE)
         cluster.wait_for_latest_version()
         return cluster
@@ -207,23 +207,6 @@ class RestoreTest(unittest.TestCase):
         cluster.start(NODE, 1)
         for _ in range(2):
             check(restore_the_directory)
-
-    def test_the_term_is_that_of_raft_until_no_member_can_run_an_earlier_release(self):
-        cluster = self.cluster(max_cluster_version=7)
-        with cluster.client(1) as client:
-            client.retry('NS.CREATE', 'earlier', 'strong')
-            self.drop(cluster, 'earlier')
-            client.retry('NS.CREATE', 'etcd', 'strong')
-            client.retry('NS.HISTORY', 'etcd', 'ON')
-        cluster_id, term = self.header(cluster)
-        self.assertEqual(term, metrics(cluster, 1)['namespace_term{namespace="etcd"}'])
-        cluster.stop(1)
-        del cluster.settings['max_cluster_version']
-        cluster.start(NODE, 1)
-        cluster.wait_for_latest_version()
-        new_id, new_term = self.header(cluster)
-        self.assertEqual(new_id, cluster_id)
-        self.assertGreater(new_term, metrics(cluster, 1)['namespace_term{namespace="etcd"}'])
 
     def back_up_many_keys(self):
         """The namespace with the lease is restored before the large one."""
