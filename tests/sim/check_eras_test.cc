@@ -150,6 +150,50 @@ TEST_F(RemovalChecks, ALostMemberTakesItsWritesAlong) {
   EXPECT_EQ(RemoveA(), "");
 }
 
+// A and B hold a write, and a switch ends the era with it. A acknowledges it only after both have dropped the era's logs.
+class EndedEraChecks : public EraChecks {
+ protected:
+  void LeaveOutTheThirdMember() {
+    eras.record.history.At({kCarts, 0}).latest_mode.absent = {NodeId(3)};
+  }
+  std::string AcknowledgeAfterTheEnd(Copies copies) {
+    AskPut(kA, 1, {}, copies);
+    Make();
+    Append(kB, 2, 1, PutEntry(70, "k", "v"));
+    eras.record.OnDurable(kB, PersistSeq(2));
+    eras.OnEnded({kCarts, 0}, Index(9), Vector(1));
+    for (const NodeId node : {kA, kB}) {
+      eras.OnWrite(node, PersistSeq(3), DropEra{kCarts, 0});
+      eras.record.OnDurable(node, PersistSeq(3));
+    }
+    EXPECT_EQ(found(), "");
+    Tell(kA, 1, {}, Vector(1));
+    return found();
+  }
+};
+
+TEST_F(EndedEraChecks, AWriteForAllLacksTheAbsenteesCopy) {
+  LeaveOutTheThirdMember();
+  EXPECT_EQ(AcknowledgeAfterTheEnd(kAllCopies), "SW-7");
+}
+
+TEST_F(EndedEraChecks, AWriteForThreeLacksTheAbsenteesCopy) {
+  LeaveOutTheThirdMember();
+  EXPECT_EQ(AcknowledgeAfterTheEnd(Copies(3)), "SW-7");
+}
+
+TEST_F(EndedEraChecks, DroppedLogsCountForAQuorum) {
+  LeaveOutTheThirdMember();
+  EXPECT_EQ(AcknowledgeAfterTheEnd(kQuorumOfCopies), "");
+}
+
+TEST_F(EndedEraChecks, AllRemainingMembersAreEnoughAfterARemoval) {
+  Configuration rest = ConfigurationOf({kA, kB});
+  rest.epoch = 1;
+  eras.OnMembers(kCarts, rest);
+  EXPECT_EQ(AcknowledgeAfterTheEnd(Copies(3)), "");
+}
+
 TEST_F(EraChecks, WhatIsRightPasses) {
   AskPut(kA, 1);
   Make();

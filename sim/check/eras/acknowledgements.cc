@@ -20,8 +20,7 @@ bool AcknowledgementCheck::CheckStored(const EraReplica& replica, std::optional<
         return replica.Prefix() + "acknowledges " + Show(*dot) + ", which was never created";
       }))
     return false;
-  const bool is_late = era.IsAbsentOrRestored(replica.node) && !era.cut.Holds(*dot);
-  verdicts_.Expect(Check::kFate, (era.ended && !is_late) || HasCopies(replica, *dot, copies), [&] {
+  verdicts_.Expect(Check::kFate, HasCopies(replica, *dot, copies), [&] {
     return absl::StrCat(replica.Prefix(), "acknowledges ", Show(*dot), " on ",
                         record_.holders.Count(replica.id, *dot), " disks; the client requested ",
                         copies.value());
@@ -31,12 +30,19 @@ bool AcknowledgementCheck::CheckStored(const EraReplica& replica, std::optional<
 
 bool AcknowledgementCheck::HasCopies(const EraReplica& replica, OriginAt dot, Copies copies) const {
   const RecordedEra& era = replica.era;
+  const bool is_late = era.IsAbsentOrRestored(replica.node) && !era.cut.Holds(dot);
+  // The next era's state then stands in for the logs, which the nodes drop.
+  const bool is_in_next_era = era.ended && !is_late;
   const auto has_copy = [&](NodeId node) {
-    return record_.disks.HoldsOrLost(node, replica.id, dot);
+    const OriginDisk* const disk = record_.disks.Find(node);
+    return disk != nullptr && (disk->HoldsOrLost(replica.id, dot) ||
+                               (is_in_next_era && disk->HasReached(replica.id, dot)));
   };
   if (copies == kQuorumOfCopies) return era.MajorityOfVoters(has_copy);
   if (copies == kAllCopies) return era.AllMembers(has_copy);
-  return era.AtLeastVoters(copies.value(), has_copy);
+  // Voters may have left since the write was admitted. It is then enough that all remaining members hold it.
+  return era.AtLeastVoters(copies.value(), has_copy) ||
+         (is_in_next_era && std::ranges::all_of(era.configurations.back().Members(), has_copy));
 }
 
 void AcknowledgementCheck::OnAcknowledged(const EraReplica& replica, OriginAt dot, Copies copies) {

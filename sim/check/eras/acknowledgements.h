@@ -3,6 +3,8 @@
 // Reported ids: SW-7 it is an entry, has the requested copies, and stays on a disk or is in the era's cut.
 //   Only a write that an absentee or a restored node holds may be outside the cut (late_writes.h follows
 //   it from there) · MEMBER-3 after a removal, a remaining member holds it.
+//   Copies are also counted for a write that is acknowledged after its era has ended, because the cut is
+//   not on the absentees' disks. A node that has dropped the era's logs counts with what it held then.
 //   A lost, wiped or restored disk excuses the copies that it held.
 #pragma once
 #include <optional>

@@ -29,6 +29,14 @@ bool OriginDisk::HasForgotten(EraId era, OriginAt dot) const {
   return held != forgotten.end() && held->second.Holds(dot);
 }
 
+bool OriginDisk::HasReached(EraId era, OriginAt dot) const {
+  const auto is_in = [&](const std::map<EraId, VersionVector>& vectors) {
+    const auto held = vectors.find(era);
+    return held != vectors.end() && held->second.Holds(dot);
+  };
+  return is_in(durable) || is_in(held_when_dropped);
+}
+
 void OriginDisk::Skip(PersistSeq seq, EraId era, OriginAt last) {
   VersionVector& entries = written[era];
   log_ends[era][last.origin] = last.seq;
@@ -54,6 +62,7 @@ void OriginDisk::StartDrop(PersistSeq seq, EraId era) {
 }
 
 void OriginDisk::FinishDrop(EraId era) {
+  held_when_dropped[era].Join(durable[era]);
   written.erase(era);
   durable.erase(era);
   reported.erase(era);

@@ -38,6 +38,8 @@ struct OriginDisk {
   bool HoldsOrLost(EraId era, OriginAt dot) const {
     return is_wiped || Holds(era, dot) || HasForgotten(era, dot);
   }
+  // Whether its log has durably reached the entry, even if it has since dropped the era's logs.
+  bool HasReached(EraId era, OriginAt dot) const;
 
   // The write `seq` makes the log continue after `last`.
   void Skip(PersistSeq seq, EraId era, OriginAt last);
@@ -58,6 +60,7 @@ struct OriginDisk {
   std::map<EraId, VersionVector> reported;   // to peers, as durable
   std::map<EraId, VersionVector> forgotten;  // what it held before it was restored
   std::map<EraId, VersionVector> held_when_wiped;
+  std::map<EraId, VersionVector> held_when_dropped;
   std::map<EraId, std::map<WriterId, OriginSeq>> log_ends;
   std::map<EraId, std::map<WriterId, Gap>> gaps;
   std::set<std::pair<EraId, WriterId>> own_logs;  // in which this boot has created entries
