@@ -24,7 +24,7 @@ from local_cluster import Cluster
 from namespace_state import cluster_version
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RESERVE_MB = 1024
+DISK_MB = 512
 SAMPLE = 0
 if sys.argv[1:2] == ['--sample']:
     SAMPLE = int(sys.argv[2])
@@ -100,17 +100,17 @@ class Kills(FirstBoot):
 
 class FullDisk(FirstBoot):
     def make_directory(self):
-        """Less than half of the reserve is free, so the nodes do not even replicate writes."""
         directory = super().make_directory()
         if os.getppid() != 1:
             self.skipTest('it needs the mount namespace of isolated.sh')
-        subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={RESERVE_MB // 2}m', 'tmpfs', directory], check=True)
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={DISK_MB}m', 'tmpfs', directory], check=True)
         self.addCleanup(subprocess.run, ['umount', '--lazy', directory], check=True)
         return directory
 
     def test_full_disk(self):
         cluster = self.cluster
-        cluster.settings['disk_reserve_mb'] = RESERVE_MB
+        # Below half of the reserve, nodes do not replicate writes either, so one that lags could not catch up.
+        cluster.settings['disk_reserve_mb'] = DISK_MB if self.node_2_lags else 2 * DISK_MB
         cluster.start(NODE, *cluster.ids[:2])
         for node in cluster.processes:
             wait_until(lambda: 'disk_low' in alarms(cluster, node), f'node {node} has a full disk')
@@ -121,7 +121,7 @@ class FullDisk(FirstBoot):
                 self.on_every_node(check, disk='full')
         with cluster.client(1) as client:
             wait_until(lambda: str(client('SET', 'refused', 'value')).startswith('NOSPACE'), 'node 1 refuses writes')
-        subprocess.run(['mount', '-o', f'remount,size={4 * RESERVE_MB}m', self.directory], check=True)
+        subprocess.run(['mount', '-o', f'remount,size={8 * DISK_MB}m', self.directory], check=True)
         self.finish()
         self.stop()
 

@@ -127,6 +127,8 @@ class ArchiveCase(unittest.TestCase):
 
 
 class DataCase(ArchiveCase):
+    node_2_lags = False
+
     def test_opens(self):
         self.start()
         self.check_records()
@@ -373,6 +375,8 @@ class FallbackCase(DataCase):
 
 
 class RecoveringCase(DataCase):
+    node_2_lags = True
+
     def test_the_recovery_resumes(self):
         self.cluster.start(NODE, 2, 3)
         old_copy.wait_for_pause(self.cluster)
@@ -385,6 +389,8 @@ class RecoveringCase(DataCase):
 
 
 class BootsCase(DataCase):
+    node_2_lags = True
+
     def without_node_3(self):
         carts = copy.deepcopy(self.namespaces['carts'])
         for field in ('rows', 'expiry_ms', 'versions', 'tokens'):
