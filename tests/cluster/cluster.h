@@ -34,7 +34,10 @@ class Cluster {
     Outcome outcome;
   };
 
-  explicit Cluster(std::uint32_t nodes, Options options = TestOptions(), std::uint32_t voters = 0) {
+  // `watch` sees every step of every node.
+  explicit Cluster(std::uint32_t nodes, Options options = TestOptions(), std::uint32_t voters = 0,
+                   StepWatch* watch = nullptr)
+      : watch_(watch) {
     options_ = options;
     NodeSet members;
     for (std::uint32_t i = 1; i <= (voters == 0 ? nodes : voters); ++i)
@@ -205,8 +208,8 @@ class Cluster {
       REQUIRE(BootIdOf(Next(recovered.last_boot), recovered.boot_nonce) == resumes);
     }
     node.ports = std::make_unique<Ports>(*this, id);
-    node.host = std::make_unique<Host>(recovered, options_,
-                                       HostPorts{node.log, *node.ports, *node.ports, *node.ports});
+    node.host = std::make_unique<Host>(
+        recovered, options_, HostPorts{node.log, *node.ports, *node.ports, *node.ports, watch_});
     node.host->Start(NowAt(id));
     AfterStep(id);
     Sync(id);  // the boot record
@@ -429,6 +432,7 @@ class Cluster {
     INVARIANT(state->second == machine->digest());
   }
 
+  StepWatch* watch_;
   Options options_;
   Configuration bootstrap_;
   std::map<NodeId, Node> nodes_;
