@@ -16,6 +16,8 @@
 #include "engine/rows/row.h"
 #include "engine/time/cluster_clock.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/check.h"
+#include "tests/property/moves.h"
 #include "tests/property/rows.h"
 
 namespace quorate {
@@ -110,80 +112,57 @@ RC_GTEST_PROP(Vectors, WhatIsMissingIsWhatHasToBeSent, ()) {
 
 // ---- clocks ----------------------------------------------------------------------------------------------
 
-enum class Act { kIssue, kWitness, kPromise, kCrash, kPass, kStepBack };
-struct Move {
-  Act act;
-  std::uint16_t amount;
-};
-std::ostream& operator<<(std::ostream& out, const Move& move) {
-  static constexpr const char* kNames[] = {"issue", "witness", "promise", "crash", "pass", "step"};
-  return out << kNames[static_cast<int>(move.act)] << "(" << move.amount << ")";
-}
-
-rc::Gen<std::vector<Move>> AnyMoves() {
-  return rc::gen::container<std::vector<Move>>(rc::gen::build<Move>(
-      rc::gen::set(&Move::act, rc::gen::weightedElement<Act>({{8, Act::kIssue},
-                                                              {3, Act::kWitness},
-                                                              {2, Act::kPromise},
-                                                              {1, Act::kCrash},
-                                                              {3, Act::kPass},
-                                                              {1, Act::kStepBack}})),
-      rc::gen::set(&Move::amount, rc::gen::inRange<std::uint16_t>(0, 900))));
-}
-
 // Over steps of the date, foreign stamps, crashes that lose whatever was not durable, and counters of four bits.
-RC_GTEST_PROP(Clocks, StampsRiseAndStayNearTheDate, ()) {
+// The moves are those of one node: a put issues a stamp, a message brings one, and a sync stores a promise.
+void PlayOnAClock() {
+  using enum property::Kind;
   const ClockLimits limits{.bound = Milliseconds(500), .counter_bits = *rc::gen::inRange(1, 17)};
   WallTime date{1'700'000'000'000'000'000};
   HybridClock clock;
   HybridClock durable;  // what a restart finds
   Stamp greatest;       // issued, or promised to be below all that follow
-  for (const Move& move : *AnyMoves()) {
-    switch (move.act) {
-      case Act::kIssue: {
-        const Stamp last = clock.last();
-        const std::optional<Stamp> stamp = clock.Issue(date, limits);
-        if (!stamp) {
-          RC_ASSERT(clock.IssuesFrom(limits) > date);
-          HybridClock later = clock;
-          RC_ASSERT(later.Issue(clock.IssuesFrom(limits), limits).has_value());
-          break;
-        }
-        RC_ASSERT(*stamp > last && *stamp > greatest);
-        RC_ASSERT(DateOf(*stamp).ns <= date.ns + limits.bound.ns / 4);
-        RC_ASSERT(*stamp >= FirstStampOf(date));
-        greatest = *stamp;
-        durable = clock;  // it leaves only with its write
-        break;
+  const property::Mix mix = {{kPut, 8},   {kDeliver, 3}, {kSync, 2},
+                             {kCrash, 1}, {kPass, 3},    {kSkewClock, 2}};
+  for (const property::Move& move : *property::AnyMoves(mix, 1, 100)) {
+    if (move.kind == kPut) {
+      const Stamp last = clock.last();
+      const std::optional<Stamp> stamp = clock.Issue(date, limits);
+      SOMETIMES(stamp, "stamp.issued");
+      SOMETIMES(!stamp, "stamp.refused");
+      if (!stamp) {
+        RC_ASSERT(clock.IssuesFrom(limits) > date);
+        HybridClock later = clock;
+        RC_ASSERT(later.Issue(clock.IssuesFrom(limits), limits).has_value());
+        continue;
       }
-      case Act::kWitness: {
-        const Stamp foreign = FirstStampOf({date.ns + Milliseconds(move.amount).ns});
-        if (!Admits(foreign, date, limits)) {
-          RC_ASSERT(move.amount > 500);
-          break;
-        }
-        clock.Witness(foreign);
-        RC_ASSERT(clock.last() >= foreign);
-        break;
-      }
-      case Act::kPromise: {
-        const Stamp promised = clock.Promise(date);
-        RC_ASSERT(promised >= FirstStampOf(date) && promised <= clock.last());
-        greatest = std::max(greatest, promised);
-        durable = clock;
-        break;
-      }
-      case Act::kCrash:
-        clock = durable;
-        break;
-      case Act::kPass:
-        date.ns += Milliseconds(move.amount).ns;
-        break;
-      case Act::kStepBack:
-        date.ns -= Milliseconds(10 * move.amount).ns;
-        break;
+      RC_ASSERT(*stamp > last && *stamp > greatest);
+      RC_ASSERT(DateOf(*stamp).ns <= date.ns + limits.bound.ns / 4);
+      RC_ASSERT(*stamp >= FirstStampOf(date));
+      greatest = *stamp;
+      durable = clock;  // it leaves only with its write
+    } else if (move.kind == kDeliver) {
+      const Duration ahead = Milliseconds(100) * move.amount;
+      const Stamp foreign = FirstStampOf({date.ns + ahead.ns});
+      RC_ASSERT(Admits(foreign, date, limits) == (ahead <= limits.bound));
+      SOMETIMES(ahead > limits.bound, "stamp.too_far_ahead");
+      if (ahead > limits.bound) continue;
+      clock.Witness(foreign);
+      RC_ASSERT(clock.last() >= foreign);
+    } else if (move.kind == kSync) {
+      const Stamp promised = clock.Promise(date);
+      RC_ASSERT(promised >= FirstStampOf(date) && promised <= clock.last());
+      greatest = std::max(greatest, promised);
+      durable = clock;
+    } else if (move.kind == kCrash) {
+      clock = durable;
+    } else {
+      date.ns += Milliseconds(move.amount).ns;
     }
   }
+}
+
+TEST(Clocks, StampsRiseAndStayNearTheDate) {
+  property::Check({"stamp.issued", "stamp.refused", "stamp.too_far_ahead"}, PlayOnAClock);
 }
 
 RC_GTEST_PROP(Clocks, ANewLocalWriteBeatsEverythingThatItsNodeShowed, ()) {
@@ -358,11 +337,14 @@ std::ostream& operator<<(std::ostream& out, const Dotted& entry) {
 
 // Entries of up to three origins; stamps collide across origins as often as they can.
 rc::Gen<std::vector<Dotted>> AnyEntries() {
+  // There are only five keys, and an entry has each once at most.
+  const auto some_writes =
+      rc::gen::resize(8, rc::gen::nonEmpty(rc::gen::container<std::vector<Plain>>(
+                             rc::gen::resize(rc::kNominalSize, AnyWrite()))));
   return rc::gen::map(
       rc::gen::container<std::vector<std::tuple<std::uint8_t, std::uint8_t, std::vector<Plain>>>>(
           rc::gen::tuple(rc::gen::inRange<std::uint8_t>(1, 4),
-                         rc::gen::inRange<std::uint8_t>(1, 12),
-                         rc::gen::nonEmpty(rc::gen::container<std::vector<Plain>>(AnyWrite())))),
+                         rc::gen::inRange<std::uint8_t>(1, 12), some_writes)),
       [](const auto& drawn) {
         std::vector<Dotted> entries;
         for (const auto& [origin, stamp, writes] : drawn) {

@@ -1,17 +1,15 @@
 // Rows of an eventual era that are over and let go of: whoever has merged and applied the same holds the same bytes, in
 // whatever order entries and collections came.
 #include <algorithm>
-#include <ostream>
 #include <string>
 #include <vector>
-
-#include <gtest/gtest.h>
-#include <rapidcheck/gtest.h>
 
 #include "engine/eventual/collect.h"
 #include "engine/kv/state_machine.h"
 #include "engine/rows/row.h"
 #include "tests/engine/fake_map.h"
+#include "tests/property/check.h"
+#include "tests/property/moves.h"
 #include "tests/property/rows.h"
 
 namespace quorate::expiry_property_test {
@@ -20,56 +18,27 @@ namespace {
 constexpr MapSpace kSpace{GroupId(1), Generation(1)};
 constexpr std::size_t kOrigins = 3;
 
-struct Write {
-  std::uint8_t key;
-  std::uint8_t kind;       // 0: a delete, 1: for ever, else until
-  std::uint64_t until_ms;  // around the dates of the entries
-};
-struct Step {  // an entry of an origin, some time after its last one
-  std::uint8_t origin;
-  std::uint64_t after_ms;
-  std::vector<Write> writes;
-};
-std::ostream& operator<<(std::ostream& out, const Write& write) {
-  return out << static_cast<int>(write.key) << (write.kind == 0 ? "-" : "=") << write.until_ms;
-}
-std::ostream& operator<<(std::ostream& out, const Step& step) {
-  out << "o" << static_cast<int>(step.origin) << "+" << step.after_ms << ":";
-  for (const Write& write : step.writes) out << " " << write;
-  return out;
-}
-
-rc::Gen<std::vector<Step>> AnySteps() {
-  const auto write =
-      rc::gen::build<Write>(rc::gen::set(&Write::key, rc::gen::inRange<std::uint8_t>(0, 3)),
-                            rc::gen::set(&Write::kind, rc::gen::inRange<std::uint8_t>(0, 5)),
-                            rc::gen::set(&Write::until_ms, rc::gen::inRange<std::uint64_t>(1, 40)));
-  return rc::gen::container<std::vector<Step>>(rc::gen::build<Step>(
-      rc::gen::set(&Step::origin, rc::gen::inRange<std::uint8_t>(0, kOrigins)),
-      rc::gen::set(&Step::after_ms, rc::gen::inRange<std::uint64_t>(1, 6)),
-      rc::gen::set(&Step::writes, rc::gen::container<std::vector<Write>>(write))));
-}
-
 using Log = std::vector<OriginEntry>;
+using enum property::Kind;
 
-std::vector<Log> LogsOf(const std::vector<Step>& steps) {
+WriterId WriterOf(std::size_t origin) {
+  return {OriginId(static_cast<OriginId::rep>(origin + 1)), BootId(1)};
+}
+
+// Each node has a clock of its own, which only moves advance.
+std::vector<Log> AnyLogs() {
   std::vector<Log> logs(kOrigins);
-  std::vector<std::uint64_t> now(kOrigins);
-  for (const Step& step : steps) {
-    now[step.origin] += step.after_ms;
-    EventualWrites writes;
-    std::vector<std::string> keys;
-    keys.reserve(step.writes.size());
-    for (const Write& write : step.writes) {
-      const std::string key(1, static_cast<char>('a' + write.key));
-      if (std::find(keys.begin(), keys.end(), key) != keys.end()) continue;
-      EventualWrite& made = writes.emplace_back();
-      made.key = keys.emplace_back(key);
-      if (write.kind > 0) made.value = "v";
-      if (write.kind > 1) made.expiry_ms = write.until_ms;
-    }
-    logs[step.origin].push_back(
-        {Stamp(now[step.origin] << kCounterBits), Payload(EncodeWrites(writes))});
+  std::vector<std::uint64_t> now_ms(kOrigins);
+  const property::Mix mix = {{kPut, 1}, {kPutWithTtl, 4}, {kDelete, 2}, {kPass, 3}};
+  for (const property::Move& move : *property::AnyMoves(mix, kOrigins, 100)) {
+    const std::size_t origin = move.node.value() - 1;
+    const auto amount = static_cast<std::uint64_t>(move.amount);
+    now_ms[origin] += 1 + (move.kind == kPass ? amount : 0);
+    EventualWrites writes;  // none: a promise
+    if (move.kind != kPass) writes.emplace_back().key = move.key;
+    if (move.kind == kPut || move.kind == kPutWithTtl) writes[0].value = "v";
+    if (move.kind == kPutWithTtl) writes[0].expiry_ms = now_ms[origin] + amount;
+    logs[origin].push_back({Stamp(now_ms[origin] << kCounterBits), Payload(EncodeWrites(writes))});
   }
   return logs;
 }
@@ -79,7 +48,7 @@ class Replica {
   Replica() { machine_ = *StateMachine::Open(map_, kSpace, {}, {.mode = Mode::kEventual}); }
 
   bool MergeNext(std::size_t origin, const Log& log) {
-    const OriginId id(static_cast<OriginId::rep>(origin + 1));
+    const WriterId id = WriterOf(origin);
     const std::uint64_t merged = machine_.merged().Of(id).value();
     if (merged == log.size()) return false;
     RC_ASSERT(machine_.Merge(0, id, OriginSeq(merged + 1), std::span(&log[merged], 1)).ok());
@@ -102,23 +71,25 @@ class Replica {
 
 // Everything that is stamped so early: no origin makes more of it, since all of them are past that.
 Collect CollectAt(std::uint64_t upto_ms, const std::vector<Log>& logs) {
-  Collect collect{.era = 0, .upto = Stamp(upto_ms << kCounterBits), .needs = {}};
+  Collect collect{
+      .era = 0, .upto = Stamp(upto_ms << kCounterBits), .needs = {}, .stores_horizon = true};
   for (std::size_t i = 0; i < logs.size(); ++i) {
     const auto later =
         std::partition_point(logs[i].begin(), logs[i].end(),
                              [&](const OriginEntry& one) { return one.stamp <= collect.upto; });
-    collect.needs.Raise(OriginId(static_cast<OriginId::rep>(i + 1)),
+    collect.named.push_back(WriterOf(i));
+    collect.needs.Raise(WriterOf(i),
                         OriginSeq(static_cast<std::uint64_t>(later - logs[i].begin())));
   }
   return collect;
 }
 
-RC_GTEST_PROP(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes, ()) {
-  const std::vector<Log> logs = LogsOf(*AnySteps());
+void MergeAndCollectInTwoOrders() {
+  const std::vector<Log> logs = AnyLogs();
   std::vector<Collect> collects;
   std::uint64_t upto_ms = 0;
   for (const std::uint64_t more :
-       *rc::gen::container<std::vector<std::uint64_t>>(rc::gen::inRange<std::uint64_t>(1, 12)))
+       *rc::gen::container<std::vector<std::uint64_t>>(rc::gen::inRange<std::uint64_t>(1, 60)))
     collects.push_back(CollectAt(upto_ms += more, logs));
 
   Replica one;  // everything is merged before anything goes
@@ -129,10 +100,10 @@ RC_GTEST_PROP(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes, ()) {
   for (const Collect& collect : collects) one.Apply(collect);
 
   Replica other;  // in any order, and each collection as soon as it may be, or later
-  for (const std::uint8_t move :
-       *rc::gen::container<std::vector<std::uint8_t>>(rc::gen::inRange<std::uint8_t>(0, 6))) {
-    if (move < kOrigins) {
-      other.MergeNext(move, logs[move]);
+  for (const property::Move& move :
+       *property::AnyMoves({{kDeliver, 1}, {kWork, 1}}, kOrigins, 200)) {
+    if (move.kind == kDeliver) {
+      other.MergeNext(move.node.value() - 1, logs[move.node.value() - 1]);
     } else if (other.applied() < collects.size() && other.Covers(collects[other.applied()])) {
       other.Apply(collects[other.applied()]);
     }
@@ -164,6 +135,10 @@ RC_GTEST_PROP(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes, ()) {
     RC_ASSERT(one.Rows(Table::kExpiry).contains(ExpiryKey(row.expiry_ms, key)));
   }
   RC_ASSERT(one.Rows(Table::kExpiry).size() == expiring);
+}
+
+TEST(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes) {
+  property::Check({"era.tombstones_collected", "expiry.collected"}, MergeAndCollectInTwoOrders);
 }
 
 }  // namespace

@@ -16,9 +16,11 @@ foreach name : property_tests
   sources += name + '.cc'
 endforeach
 needs = [storage_dep, test_main_dep]
+# The cluster's fakes run in every step, so they are optimized, and linked before the tests' copies of them.
+driver = static_library('property_driver', 'check.cc', 'driver.cc', 'ledger.cc', 'moves.cc', dependencies: needs, override_options: ['unity_size=50'])
 program = executable(
   'property_tests',
-  link_whole: [storage_libs, static_library('property_tests', sources, dependencies: needs, override_options: test_options)],
+  link_whole: [storage_libs, driver, static_library('property_tests', sources, dependencies: needs, override_options: test_options)],
   dependencies: needs,
 )
 

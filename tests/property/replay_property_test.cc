@@ -1,473 +1,222 @@
-// A crash at any point of a namespace's life, switches included, and replay: a legal state.
+// A state store that crashes at any point, also during a switch, replays to the bytes that it would have without crashes.
 //
-// Model: a *script* is the namespace's log and the logs of its origins, era by era, as a schedule of moves makes them: commands
-//   with and without sessions, copies of them, switches to and fro with all their steps, entries of origins, collections.
-//   One replica follows it over the map in memory of `storage/`. A crash takes any suffix of the map's unsynced batches;
-//   the state machine is opened anew, and what is missing is applied and merged again, in whatever order is allowed.
-// What precedes what, as `Era` and `Replica` see to it: entries of an era are merged in that era alone; a collection waits for
-//   what it needs, and the end of an era for all that it names.
-// Expected: at each opening, and in the end, the map holds to the byte what it holds where nothing ever crashed and the same is
-//   applied and merged; each entry is answered as it was the first time.
-#include <algorithm>
-#include <map>
-#include <optional>
-#include <ostream>
-#include <string>
-#include <vector>
-
-#include <gtest/gtest.h>
-#include <rapidcheck/gtest.h>
-
-#include "engine/eventual/collect.h"
-#include "engine/kv/envelope.h"
-#include "engine/kv/expire.h"
-#include "engine/kv/state_machine.h"
-#include "engine/kv/v1/command.h"
-#include "engine/mode/switch.h"
+// Model: a cluster plays the moves, and the ledger records its logs. A lone state machine over the store of `storage/` then
+//   follows those logs, under further moves: it applies and merges in any order that the engine allows, and a crash takes any
+//   suffix of its unsynced batches. The reference never crashes, and merges as late as it can.
+#include "absl/strings/str_cat.h"
 #include "storage/mem_kv.h"
 #include "storage/state/map_store.h"
-#include "tests/engine/fake_map.h"
+#include "tests/property/driver.h"
 #include "tests/property/rows.h"
-#include "tests/property/throwing.h"
 
-namespace quorate::replay_property_test {
+namespace quorate::property::replay_property_test {
 namespace {
 
 constexpr MapSpace kSpace{GroupId(1), Generation(1)};
-constexpr std::uint16_t kOrigins = 3;
 
-KvLimits Limits() {
-  KvLimits limits;
-  limits.max_sessions = 2;
-  limits.session_window = 3;
-  limits.session_window_bytes = 64;
-  limits.max_expired_rows = 2;
-  return limits;
-}
-
-// What the schedules came to, over all of them: a test that never gets there proves nothing.
-struct Reached {
-  std::uint64_t became_eventual = 0;
-  std::uint64_t became_strong = 0;
-  std::uint64_t given_up = 0;
-  std::uint64_t crashes = 0;
-  std::uint64_t back_over_a_switch = 0;
-  std::uint64_t back_within_a_switch = 0;
-  std::uint64_t merges_again = 0;
-  std::uint64_t retries = 0;
-  std::uint64_t refused = 0;
-};
-Reached reached;
-
-// ---- the state at a place ------------------------------------------------------------------------------------------
-
-using Rows = FakeMap::Rows;  // by "TABLE/KEY"
-
-// Of all that is state. The meta row has mode, revision, digests, applied index and vector.
-Rows RowsOf(const MapPort& map) {
-  Rows rows;
-  for (const Table table : {Table::kMeta, Table::kRow, Table::kSession, Table::kSessionReply,
-                            Table::kTombstone, Table::kExpiry}) {
-    const auto page =
-        map.Scan(kSpace, table, {}, std::nullopt, {.rows = 100'000, .bytes = 1 << 30});
-    RC_ASSERT(page.ok() && !page->more);
-    for (const MapRow& row : page->rows)
+// By "TABLE/KEY", without what each replica keeps for itself.
+FakeMap::Rows StateOf(const MapPort& map, const StateMachine& machine) {
+  RC_ASSERT(machine.RecomputeDigest().value().value == machine.digest().value);
+  KvMeta meta = machine.meta();
+  meta.coverage.lost_refresh = {};
+  FakeMap::Rows rows = {{"meta", EncodeMeta(meta)}};
+  for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply, Table::kTombstone,
+                            Table::kExpiry, Table::kLate}) {
+    const MapPage page = map.Scan(machine.space(), table, {}, {}, {100'000, 1 << 30}).value();
+    for (const MapRow& row : page.rows)
       rows[absl::StrCat(static_cast<int>(table), "/", row.key)] = row.value;
   }
   return rows;
 }
 
-void ExpectDigestFromScratch(const StateMachine& machine) {
-  const absl::StatusOr<Digest> scratch = machine.RecomputeDigest();
-  RC_ASSERT(scratch.ok());
-  RC_ASSERT(scratch->value == machine.digest().value);
-}
-
-// ---- the script ----------------------------------------------------------------------------------------------------
-
-using Log = std::vector<OriginEntry>;
-
-class Script {
+// A state machine that follows the ledger.
+class Follower {
  public:
-  Script() {
-    map_.remember = false;
-    machine_ = *StateMachine::Open(map_, kSpace, Limits());
-  }
+  Follower(Driver& driver, MapPort& map)
+      : ledger_(driver.ledger()),
+        machine_(StateMachine::Open(map, kSpace, driver.cluster().options().kv).value()) {}
 
-  const std::vector<Entry>& log() const { return log_; }
-  const Log& LogOf(std::uint32_t era, WriterId origin) { return origins_[{era, origin}]; }
-  const ApplyResult* ResultAt(Index index) const {
-    const auto found = results_.find(index);
-    return found == results_.end() ? nullptr : &found->second;
-  }
-  const ModeState& mode() const { return machine_.mode(); }
-  // What the map holds where all there is was applied and merged.
-  Rows Everything() const { return RowsOf(map_); }
-
-  void Append(EntryKind kind, std::string payload) {
-    log_.push_back({Term(1), kind, Payload(std::move(payload))});
-    const ModeState before = mode();
-    const VersionVector merged = machine_.merged();
-    std::vector<ApplyResult> results;
-    RC_ASSERT(machine_.Apply(Index(log_.size()), std::span(&log_.back(), 1), results).ok());
-    for (const ApplyResult& result : results) results_[result.index] = result;
-    reached.refused += kind == EntryKind::kCommand && before.mode == Mode::kEventual;
-    if (before.mode == Mode::kEventual && mode().era != before.era)
-      ends_[before.era] = {Index(log_.size()), merged};
-    reached.became_eventual += before.mode == Mode::kStrong && mode().mode == Mode::kEventual;
-    reached.became_strong += before.mode == Mode::kEventual && mode().mode == Mode::kStrong;
-    reached.given_up += before.phase != Phase::kSteady && before.era == mode().era &&
-                        mode().phase == Phase::kSteady;
-  }
-
-  void Write(std::uint8_t origin_pick, std::uint8_t pick) {
-    // An origin may hear of a fence late, but all have before there is a cut.
-    if (mode().mode != Mode::kEventual || mode().phase == Phase::kDraining) return;
-    const OriginId origin(static_cast<std::uint16_t>(1 + origin_pick % kOrigins));
-    std::uint64_t& last_ms = last_ms_[origin];
-    last_ms = std::max(last_ms, horizon_ms_) + 1 + pick % 5;
-    now_ms_ = std::max(now_ms_, last_ms);
-    EventualWrites writes;
-    const std::string key = KeyOf(pick);
-    if (pick % 7 != 0) {  // else a promise
-      EventualWrite& write = writes.emplace_back();
-      write.key = key;
-      if (pick % 3 != 0) write.value = "e";
-      if (pick % 3 == 2) write.expiry_ms = last_ms + pick % 11;
-    }
-    Log& log = origins_[{mode().era, origin}];
-    log.push_back({Stamp(last_ms << kCounterBits), Payload(EncodeWrites(writes))});
-    const OriginSeq seq(log.size());
-    RC_ASSERT(machine_.Merge(mode().era, origin, seq, std::span(&log.back(), 1)).ok());
-  }
-
-  // Of what every origin has come past: now and then of an era that is over, and then of no effect.
-  void Collect(std::uint8_t pick) {
-    quorate::Collect collect{.era = mode().era, .upto = {}, .needs = {}};
-    const std::uint64_t date_ms = horizon_ms_ + pick % 8;
-    collect.upto = Stamp(date_ms << kCounterBits);
-    for (std::uint16_t i = 1; i <= kOrigins; ++i) {
-      const Log& log = origins_[{mode().era, OriginId(i)}];
-      const auto later = std::partition_point(log.begin(), log.end(), [&](const OriginEntry& one) {
-        return one.stamp <= collect.upto;
-      });
-      collect.needs.Raise(OriginId(i), OriginSeq(static_cast<std::uint64_t>(later - log.begin())));
-    }
-    if (pick % 16 == 15 && collect.era > 0) --collect.era;
-    horizon_ms_ = date_ms;
-    now_ms_ = std::max(now_ms_, date_ms);
-    Append(EntryKind::kCollect, Encode(collect));
-  }
-
-  void Ask(Mode to, std::uint8_t pick) {
-    const std::uint32_t epoch = mode().epoch;
-    const bool stale = pick % 8 == 7 && epoch > 0;
-    Append(EntryKind::kSwitchMode, Encode(SwitchMode{to, stale ? epoch - 1 : epoch}));
-  }
-  void Step(StepKind kind, std::uint8_t pick) {
-    SwitchStep step{.kind = kind, .change = mode().change, .upto = {}};
-    if (pick % 8 == 7) step.change = Index(pick);  // of another switch
-    if (kind == StepKind::kCut || kind == StepKind::kComplete) step.upto = machine_.merged();
-    if (kind == StepKind::kComplete) step.date_ms = now_ms_;
-    if (kind == StepKind::kAbort) step.why = GivenUp::kMemberAway;
-    Append(EntryKind::kSwitchStep, Encode(step));
-  }
-
-  // In a session or without one; every now and then a copy of an earlier command, or one of a former era.
-  void Do(const Command& command, std::uint8_t pick) {
-    if (pick % 5 == 4 && !commands_.empty())
-      return Append(EntryKind::kCommand, commands_[pick % commands_.size()]);
-    const SessionId session = sessions_.empty() || pick % 3 == 0
-                                  ? SessionId(0)
-                                  : SessionId(sessions_[pick % sessions_.size()]);
-    const SessionSeq seq(session == SessionId(0) ? 0 : ++last_seq_[session]);
-    const std::uint32_t era = pick % 11 == 10 && mode().era > 0 ? mode().era - 1 : mode().era;
-    commands_.push_back(EncodeEnvelope(session, seq, EncodeCommand(command), era));
-    Append(EntryKind::kCommand, commands_.back());
-  }
-  void OpenSession() {
-    const Nonce nonce{NodeId(1), Incarnation(1), BootNumber(1), SessionSeq(++openings_)};
-    Append(EntryKind::kOpenSession, EncodeNonce(nonce));
-    sessions_.push_back(log_.size());
-  }
-  void Expire(std::uint8_t pick) {
-    now_ms_ += pick % 6;
-    Append(EntryKind::kExpire, Encode(quorate::Expire{now_ms_}));
-  }
-  std::uint64_t now_ms() const { return now_ms_; }
-
-  static std::string KeyOf(std::uint8_t pick) {
-    return std::string(1, static_cast<char>('a' + pick / 16 % 4));
-  }
-
-  // What the map holds where this much was applied and merged, one after the other, and nothing ever crashed.
-  Rows Straight(Index applied, const VersionVector& merged) {
-    FakeMap map;
-    map.remember = false;
-    StateMachine machine = *StateMachine::Open(map, kSpace, Limits());
-    const auto merge_all = [&](const VersionVector& upto) {
-      for (const OriginAt& at : upto.origins()) {
-        const Log& log = origins_[{machine.mode().era, at.origin}];
-        for (std::uint64_t seq = machine.merged().Of(at.origin).value(); seq < at.seq.value();
-             ++seq)
-          RC_ASSERT(machine
-                        .Merge(machine.mode().era, at.origin, OriginSeq(seq + 1),
-                               std::span(&log.at(seq), 1))
-                        .ok());
-      }
-    };
-    std::vector<ApplyResult> results;
-    while (true) {
-      const Index next = Next(machine.applied().index);
-      // Of the last era what is asked for; of another one what it ended with, which nothing there was without.
-      if (machine.mode().mode == Mode::kEventual) {
-        const auto end = ends_.find(machine.mode().era);
-        const bool last = end == ends_.end() || end->second.first > applied;
-        merge_all(last ? merged : end->second.second);
-      }
-      if (next > applied) return RowsOf(map);
-      RC_ASSERT(machine.Apply(next, std::span(&log_[next.value() - 1], 1), results).ok());
-    }
-  }
-
- private:
-  FakeMap map_;
-  StateMachine machine_;  // has always applied and merged all there is
-  std::vector<Entry> log_;
-  std::map<std::pair<std::uint32_t, WriterId>, Log> origins_;
-  std::map<std::uint32_t, std::pair<Index, VersionVector>>
-      ends_;  // of eventual eras: where, and with what
-  std::map<Index, ApplyResult> results_;
-  std::vector<std::string> commands_;
-  std::vector<std::uint64_t> sessions_;
-  std::map<SessionId, std::uint64_t> last_seq_;
-  std::map<WriterId, std::uint64_t> last_ms_;
-  std::uint64_t openings_ = 0;
-  std::uint64_t now_ms_ = 10;
-  std::uint64_t horizon_ms_ = 0;
-};
-
-// ---- who follows it, and crashes -----------------------------------------------------------------------------------
-
-class Replica {
- public:
-  explicit Replica(Script& script) : script_(script) { Open(); }
-
-  // Up to so many entries in one batch.
-  bool Apply(std::size_t most) {
-    const std::vector<Entry>& log = script_.log();
+  // At most so many entries, in one batch, after the merges that they wait for.
+  std::vector<ApplyResult> Apply(std::size_t max_entries) {
     const Index first = Next(machine_.applied().index);
-    std::size_t count = 0;
-    while (count < most && first.value() - 1 + count < log.size()) {
-      const Entry& entry = log[first.value() - 1 + count];
-      const bool waits = entry.kind == EntryKind::kCollect || entry.kind == EntryKind::kSwitchStep;
-      if (waits && (count > 0 || !MayApply(first, entry))) break;
-      ++count;
-    }
-    if (count == 0) return false;
+    const std::span rest = std::span(ledger_.raft_log()).subspan(first.value() - 1);
     std::vector<ApplyResult> results;
-    RC_ASSERT(machine_.Apply(first, std::span(&log[first.value() - 1], count), results).ok());
-    for (const ApplyResult& result : results) {
-      RC_ASSERT(*script_.ResultAt(result.index) == result);
-      reached.retries += result.took_effect < result.index;
-    }
-    return true;
+    if (rest.empty()) return results;
+    if (const std::optional<VersionVector> needs = NeedsOf(rest.front())) MergeUpTo(*needs);
+    std::size_t count = 1;
+    while (count < std::min(max_entries, rest.size()) && !IsGated(rest[count].kind)) ++count;
+    RC_ASSERT(machine_.Apply(first, rest.first(count), results).ok());
+    return results;
   }
-  bool Merge(std::uint8_t origin_pick, std::size_t most) {
+
+  // At most so many entries up to `end`, in one batch. A second merge (engine/eventual/coverage.h) comes first.
+  bool Merge(OriginAt end, std::size_t max_entries) {
     if (machine_.mode().mode != Mode::kEventual) return false;
+    const OriginSeq merged = machine_.merged().Of(end.origin);
+    const OriginSeq redo = machine_.meta().coverage.RedoOf(end.origin);
+    const OriginSeq first = redo == OriginSeq() ? Next(merged) : redo;
+    const OriginSeq last = redo == OriginSeq() ? end.seq : merged;
+    if (first > last) return false;
     const std::uint32_t era = machine_.mode().era;
-    const OriginId origin(static_cast<std::uint16_t>(1 + origin_pick % kOrigins));
-    const Log& log = script_.LogOf(era, origin);
-    const std::uint64_t merged = machine_.merged().Of(origin).value();
-    const std::size_t count = std::min(most, log.size() - merged);
-    if (count == 0) return false;
-    RC_ASSERT(
-        machine_.Merge(era, origin, OriginSeq(merged + 1), std::span(&log[merged], count)).ok());
+    const auto entries = std::span(ledger_.origin_logs().at({era, end.origin}))
+                             .first(last.value())
+                             .subspan(first.value() - 1);
+    const std::size_t count = std::min(max_entries, entries.size());
+    RC_ASSERT(machine_.Merge(era, end.origin, first, entries.first(count)).ok());
     return true;
   }
-  void Sync(std::uint64_t short_of) {
-    RC_ASSERT(
-        kv_.SyncUpTo(std::max(kv_.durable(), kv_.written() - std::min(short_of, kv_.written())))
-            .ok());
-  }
-  void Crash(std::uint64_t keep) {
-    const ModeState before = machine_.mode();
-    const VersionVector merged = machine_.merged();
-    kv_.Crash(std::min(keep, kv_.unsynced()));
-    Open();
-    const ModeState& now = machine_.mode();
-    ++reached.crashes;
-    reached.back_over_a_switch += now.era < before.era;
-    reached.back_within_a_switch += now.phase != Phase::kSteady && now != before;
-    reached.merges_again += now.era == before.era && machine_.merged() != merged;
-  }
-  void CatchUp() {
-    for (bool moves = true; moves;) {
-      moves = Apply(3);
-      for (std::uint8_t i = 0; i < kOrigins; ++i) moves |= Merge(i, 2);
+
+  void MergeUpTo(const VersionVector& vector) {
+    VersionVector all = machine_.merged();
+    for (const OriginAt& at : vector.origins()) all.Raise(at.origin, at.seq);
+    for (const OriginAt& at : all.origins()) {
+      while (Merge(at, 1)) {
+      }
     }
-    RC_ASSERT(machine_.applied().index.value() == script_.log().size());
-    Expect(script_.Everything());
   }
+
+  const StateMachine& machine() const { return machine_; }
 
  private:
-  void Open() {
-    map_.emplace(*MapStore::Open(kv_, {.cluster = 1, .node = NodeId(1), .incarnation = {}}));
-    const absl::StatusOr<StateMachine> opened = StateMachine::Open(*map_, kSpace, Limits());
-    RC_ASSERT(opened.ok());
-    machine_ = *opened;
-    Expect(script_.Straight(machine_.applied().index, machine_.merged()));
-  }
-  void Expect(const Rows& rows) {
-    RC_ASSERT_ROWS("the replica that crashed", RowsOf(*map_), rows);
-    ExpectDigestFromScratch(machine_);
-  }
-  // Whether what has to be merged before is.
-  bool MayApply(Index index, const Entry& entry) const {
-    const ModeState& mode = machine_.mode();
-    if (mode.mode != Mode::kEventual) return true;
-    if (entry.kind == EntryKind::kCollect) {
-      const Collect collect = *DecodeCollect(entry.payload.bytes());
-      return collect.era != mode.era || machine_.merged().Covers(collect.needs);
-    }
-    const SwitchStep step = *DecodeSwitchStep(entry.payload.bytes());
-    return Follow(step, index, mode).era == mode.era || machine_.merged() == step.upto;
+  static bool IsGated(EntryKind kind) {
+    return kind == EntryKind::kCollect || kind == EntryKind::kRelease ||
+           kind == EntryKind::kSwitchStep;
   }
 
-  Script& script_;
-  MemKv kv_;
-  std::optional<MapStore> map_;
+  // nullopt: the entry waits for no merge.
+  std::optional<VersionVector> NeedsOf(const Entry& entry) const {
+    const std::string_view bytes = entry.payload.bytes();
+    const ModeState& mode = machine_.mode();
+    if (entry.kind == EntryKind::kCollect && DecodeCollect(bytes)->era == mode.era)
+      return DecodeCollect(bytes)->needs;
+    if (entry.kind == EntryKind::kRelease && DecodeRelease(bytes)->era == mode.era)
+      return DecodeRelease(bytes)->upto;
+    if (entry.kind == EntryKind::kSwitchStep &&
+        Follow(*DecodeSwitchStep(bytes), Next(machine_.applied().index), mode).era != mode.era)
+      return DecodeSwitchStep(bytes)->upto;
+    return std::nullopt;
+  }
+
+  const Ledger& ledger_;
   StateMachine machine_;
 };
 
-// ---- schedules -----------------------------------------------------------------------------------------------------
-
-enum class Act {
-  kPut,
-  kDelete,
-  kIncrement,
-  kPutIfAbsent,
-  kOpenSession,
-  kExpire,
-  kAskEventual,
-  kAskStrong,
-  kFence,
-  kCut,
-  kComplete,
-  kAbort,
-  kCollect,
-  kWrite,
-  kApply,
-  kMerge,
-  kSync,
-  kCrash,
+struct Reference {
+  FakeMap::Rows state;
+  std::map<Index, ApplyResult> results;
+  std::map<std::uint32_t, VersionVector> ends;  // by era: all that was merged in it
 };
-struct Move {
-  Act act;
-  std::uint8_t pick;
-  std::uint8_t more;
-};
-std::ostream& operator<<(std::ostream& out, const Move& move) {
-  static constexpr const char* kNames[] = {
-      "put",          "delete",     "increment", "put_if_absent", "open_session", "expire",
-      "ask_eventual", "ask_strong", "fence",     "cut",           "complete",     "abort",
-      "collect",      "write",      "apply",     "merge",         "sync",         "crash"};
-  return out << kNames[static_cast<int>(move.act)] << "(" << int{move.pick} << "," << int{move.more}
-             << ")";
-}
 
-rc::Gen<Move> AnyMove() {
-  return rc::gen::build<Move>(
-      rc::gen::set(&Move::act, rc::gen::weightedElement<Act>({{8, Act::kPut},
-                                                              {4, Act::kDelete},
-                                                              {4, Act::kIncrement},
-                                                              {3, Act::kPutIfAbsent},
-                                                              {2, Act::kOpenSession},
-                                                              {2, Act::kExpire},
-                                                              {4, Act::kAskEventual},
-                                                              {4, Act::kAskStrong},
-                                                              {4, Act::kFence},
-                                                              {2, Act::kCut},
-                                                              {4, Act::kComplete},
-                                                              {1, Act::kAbort},
-                                                              {3, Act::kCollect},
-                                                              {16, Act::kWrite},
-                                                              {14, Act::kApply},
-                                                              {14, Act::kMerge},
-                                                              {1, Act::kSync},
-                                                              {3, Act::kCrash}})),
-      rc::gen::set(&Move::pick, rc::gen::inRange<std::uint8_t>(0, 64)),
-      rc::gen::set(&Move::more, rc::gen::inRange<std::uint8_t>(0, 64)));
-}
-
-void Do(Script& script, Replica& replica, const Move& move) {
-  const std::string key = Script::KeyOf(move.pick);
-  const std::uint64_t expiry_ms = move.more % 4 == 0 ? script.now_ms() + move.pick % 9 : 0;
-  switch (move.act) {
-    case Act::kPut:
-      return script.Do(Put{key, "s", expiry_ms}, move.more);
-    case Act::kDelete:
-      return script.Do(Delete{key}, move.more);
-    case Act::kIncrement:
-      return script.Do(Increment{key, 1}, move.more);
-    case Act::kPutIfAbsent:
-      return script.Do(PutIfAbsent{key, "7", expiry_ms}, move.more);
-    case Act::kOpenSession:
-      return script.OpenSession();
-    case Act::kExpire:
-      return script.Expire(move.pick);
-    case Act::kAskEventual:
-      return script.Ask(Mode::kEventual, move.pick);
-    case Act::kAskStrong:
-      return script.Ask(Mode::kStrong, move.pick);
-    case Act::kFence:
-      return script.Step(StepKind::kFence, move.pick);
-    case Act::kCut:
-      return script.Step(StepKind::kCut, move.pick);
-    case Act::kComplete:
-      return script.Step(StepKind::kComplete, move.pick);
-    case Act::kAbort:
-      return script.Step(StepKind::kAbort, move.pick);
-    case Act::kCollect:
-      return script.Collect(move.pick);
-    case Act::kWrite:
-      return script.Write(move.more, move.pick);
-    case Act::kApply:
-      replica.Apply(1 + move.pick % 4);
-      return;
-    case Act::kMerge:
-      replica.Merge(move.more, 1 + move.pick % 4);
-      return;
-    case Act::kSync:
-      return replica.Sync(move.pick % 8);
-    case Act::kCrash:
-      return replica.Crash(move.pick);
+// What a replica holds that has applied and merged as much as `like`.
+Reference ReferenceFor(Driver& driver, const StateMachine& like) {
+  FakeMap map;
+  map.remember = false;
+  Follower follower(driver, map);
+  const StateMachine& machine = follower.machine();
+  Reference reference;
+  while (machine.applied().index < like.applied().index) {
+    const std::uint32_t era = machine.mode().era;
+    const Entry& entry = driver.ledger().raft_log()[machine.applied().index.value()];
+    for (const ApplyResult& result : follower.Apply(1)) reference.results[result.index] = result;
+    reference.ends[era].Join(machine.merged().Expanded());
+    if (machine.mode().era != era && entry.kind == EntryKind::kSwitchStep) {
+      const SwitchStep step = *DecodeSwitchStep(entry.payload.bytes());
+      for (const OriginAt& at : step.upto.origins()) reference.ends[era].Raise(at.origin, at.seq);
+    }
   }
+  follower.MergeUpTo(like.merged());
+  reference.ends[machine.mode().era].Join(machine.merged().Expanded());
+  reference.state = StateOf(map, machine);
+  return reference;
 }
 
-RC_GTEST_PROP(Replay, LeavesWhatIsThereWithoutACrash, ()) {
-  const Throwing throwing;
-  const auto moves = *rc::gen::scale(8.0, rc::gen::container<std::vector<Move>>(AnyMove()));
-  Script script;
-  Replica replica(script);
-  for (const Move& move : moves) Do(script, replica, move);
-  replica.CatchUp();
-  // And once more from wherever the map may have fallen back to.
-  replica.Crash(*rc::gen::inRange<std::uint64_t>(0, 64));
-  replica.CatchUp();
-}
+class CrashingReplica {
+ public:
+  CrashingReplica(Driver& driver, const StateMachine& goal)
+      : driver_(driver), goal_(goal), reference_(ReferenceFor(driver, goal)) {
+    Open();
+  }
 
-TEST(Replay, TheSchedulesGetEverywhere) {
-  ASSERT_GT(reached.crashes, 0u) << "the schedules did not run, or reached nothing";
-  EXPECT_GT(reached.became_eventual, 0u);
-  EXPECT_GT(reached.became_strong, 0u);
-  EXPECT_GT(reached.given_up, 0u);
-  EXPECT_GT(reached.back_over_a_switch, 0u);
-  EXPECT_GT(reached.back_within_a_switch, 0u);
-  EXPECT_GT(reached.merges_again, 0u);
-  EXPECT_GT(reached.retries, 0u);
-  EXPECT_GT(reached.refused, 0u);
+  void Play(const Move& move) {
+    const auto amount = static_cast<std::size_t>(move.amount);
+    if (move.kind == Kind::kWork) Apply(amount);
+    if (move.kind == Kind::kDeliver) {
+      const auto& ends = reference_.ends[machine().mode().era].origins();
+      if (!ends.empty()) follower_->Merge(ends[move.node.value() % ends.size()], amount);
+    }
+    if (move.kind == Kind::kSync)
+      RC_ASSERT(kv_.SyncUpTo(std::min(kv_.durable() + amount, kv_.written())).ok());
+    if (move.kind == Kind::kCrash) Crash(kv_.unsynced() * amount / 3);
+  }
+
+  void Crash(std::uint64_t kept_batches) {
+    const KvMeta before = machine().meta();
+    kv_.Crash(kept_batches);
+    Open();
+    const ModeState& mode = machine().mode();
+    SOMETIMES(mode.era < before.mode.era, "replay.back_over_a_switch");
+    SOMETIMES(mode.phase != Phase::kSteady && mode != before.mode, "replay.back_within_a_switch");
+    SOMETIMES(mode.era == before.mode.era && machine().merged() != before.merged,
+              "replay.merges_again");
+    follower_->MergeUpTo({});
+    RC_ASSERT_ROWS("the replica that crashed", StateOf(*map_, machine()),
+                   ReferenceFor(driver_, machine()).state);
+  }
+
+  void CatchUp() {
+    while (machine().applied().index < goal_.applied().index) Apply(3);
+    follower_->MergeUpTo(goal_.merged());
+    RC_ASSERT_ROWS("the replica that caught up", StateOf(*map_, machine()), reference_.state);
+  }
+
+  const Reference& reference() const { return reference_; }
+
+ private:
+  const StateMachine& machine() const { return follower_->machine(); }
+  void Open() {
+    map_.emplace(MapStore::Open(kv_, {.cluster = 1, .node = NodeId(1), .incarnation = {}}).value());
+    follower_.emplace(driver_, *map_);
+  }
+  void Apply(std::size_t max_entries) {
+    for (const ApplyResult& result : follower_->Apply(max_entries)) {
+      RC_ASSERT(result == reference_.results.at(result.index));
+      SOMETIMES(result.took_effect < result.index, "replay.retry");
+    }
+  }
+
+  Driver& driver_;
+  const StateMachine& goal_;
+  Reference reference_;
+  MemKv kv_;
+  std::optional<MapStore> map_;
+  std::optional<Follower> follower_;
+};
+
+TEST(Replay, LeavesWhatIsThereWithoutACrash) {
+  Check({"txn.strong", "txn.eventual", "applied.seal", "applied.switch_to_strong", "mode.given_up",
+         "era.tombstones_collected", "replay.back_over_a_switch", "replay.back_within_a_switch",
+         "replay.merges_again", "replay.retry"},
+        [] {
+          Driver driver(*AnyShape(2, 3), Mode::kStrong);
+          const Mix more = {{Kind::kRestart, 5}, {Kind::kHeal, 6}, {Kind::kDuplicate, 6}};
+          driver.Play(kRequests + kSteps + kSwitches + more);
+          driver.Heal();
+          driver.Play(
+              {.kind = Kind::kRun, .amount = 700});  // time to seal logs and collect tombstones
+          driver.Heal();
+          const NodeId node = driver.members().front();
+          CrashingReplica replica(driver, driver.state(node));
+          RC_ASSERT_ROWS("the cluster", StateOf(driver.cluster().map(node), driver.state(node)),
+                         replica.reference().state);
+
+          const Mix mix = {
+              {Kind::kWork, 12}, {Kind::kDeliver, 12}, {Kind::kSync, 2}, {Kind::kCrash, 1}};
+          for (const Move& move : *AnyMoves(mix, 12, 80)) replica.Play(move);
+          replica.CatchUp();
+          replica.Play({.kind = Kind::kCrash, .amount = *rc::gen::element(0, 1, 2)});
+          replica.CatchUp();
+        });
 }
 
 }  // namespace
-}  // namespace quorate::replay_property_test
+}  // namespace quorate::property::replay_property_test
