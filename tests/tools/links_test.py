@@ -100,6 +100,11 @@ class LinksTest(unittest.TestCase):
         listed = {(index.parent / link).resolve() for link, _ in LINK.findall(prose(index))}
         self.assertEqual([page for page in sorted(index.parent.glob('*/*.md')) if page not in listed], [])
 
+    def test_the_example_of_a_property_is_a_compiled_test(self):
+        page = (ROOT / 'docs' / 'simulate' / 'property-tests.md').read_text(encoding='utf-8')
+        (example,) = re.findall(r'^```cpp\n(.*?)^```$', page, re.MULTILINE | re.DOTALL)
+        self.assertIn(example, (ROOT / 'tests' / 'property' / 'switch_property_test.cc').read_text(encoding='utf-8'))
+
     def broken_in(self, text):
         with tempfile.TemporaryDirectory() as folder:
             root = pathlib.Path(folder)
