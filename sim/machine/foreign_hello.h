@@ -23,7 +23,7 @@ inline std::optional<HelloFrame> ForeignHello(const Replica& target, std::size_t
   HelloFrame hello{.from = NodeId(static_cast<std::uint32_t>(target.self().value() % nodes + 1)),
                    .to = target.self(),
                    .cluster = target.identity().cluster,
-                   .protocol = has_id ? kProtocolWithClusterId : kProtocolVersion,
+                   .protocol = has_id ? kProtocolVersion : kProtocolWithClusterId - 1,
                    .conn = later,
                    .seen = claims_later_boot ? std::optional(later) : std::nullopt,
                    .conn_after = before,
