@@ -24,9 +24,6 @@ class AimGenerator {
       if (std::ranges::all_of(steps, [&](const auto& earlier) { return CanFollow(next, earlier); }))
         steps.push_back(next);
     }
-    // Old releases cannot notice a restore.
-    if (std::ranges::count(steps, "old_disk", ProtocolOf) > 0)
-      std::erase_if(steps, [](const std::string& step) { return ProtocolOf(step) == "upgrade"; });
     DrawAimSettings(settings_, dice_);
     DrawCluster(steps);
     DrawNamespaces();
