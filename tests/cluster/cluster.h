@@ -104,8 +104,8 @@ class Cluster {
     }
     std::vector<ReadLog> reads = node.log.TakeReads();
     for (const ReadLog& read : reads) Feed(id, node.log.AnswerRead(read));
-    const std::vector<ReadOrigin> origin_reads = node.log.TakeOriginReads();
-    for (const ReadOrigin& read : origin_reads) Feed(id, node.log.AnswerRead(read));
+    const std::vector<OriginRead> origin_reads = node.log.TakeOriginReads();
+    for (const OriginRead& read : origin_reads) Feed(id, read);
     return !reads.empty() || !origin_reads.empty();
   }
   // Lets time pass and everybody act on it; delivers nothing.

@@ -31,7 +31,8 @@ class FakeLog final : public LogPort {
   }
   void Sync() override {}
   void Read(const ReadLog& request) override { reads_.push_back(request); }
-  void Read(const ReadOrigin& request) override { origin_reads_.push_back(request); }
+  // Like the real log, it sees no later compaction.
+  void Read(const ReadOrigin& request) override { origin_reads_.push_back(AnswerRead(request)); }
 
   // Batches of this boot that are not durable yet.
   std::size_t unsynced() const { return batches_.size() - durable_; }
@@ -92,7 +93,7 @@ class FakeLog final : public LogPort {
     return read;
   }
 
-  std::vector<ReadOrigin> TakeOriginReads() { return std::exchange(origin_reads_, {}); }
+  std::vector<OriginRead> TakeOriginReads() { return std::exchange(origin_reads_, {}); }
   OriginRead AnswerRead(const ReadOrigin& request) const {
     const Image image = Fold();
     const OriginEntries& log =
@@ -278,7 +279,7 @@ class FakeLog final : public LogPort {
   std::set<std::tuple<GroupId, WriterId, std::uint64_t>> damaged_;
   bool drops_origin_prefixes_ = false;
   std::vector<ReadLog> reads_;
-  std::vector<ReadOrigin> origin_reads_;
+  std::vector<OriginRead> origin_reads_;
 };
 
 }  // namespace quorate

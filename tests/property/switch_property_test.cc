@@ -12,7 +12,8 @@ TEST(Switches, LoseNothingAndShowNobodyLess) {
         [] {
           const Shape shape = *AnyShape(1, 4);
           Driver driver(shape, Mode::kEventual);
-          const Mix mix = kRequests + kSteps + kPartitions + kCrashes + kSwitches;
+          const Mix mix = kRequests + kSteps + kPartitions + kCrashes + kSwitches +
+                          Mix{{Kind::kGet, 10}, {Kind::kSwitchWithout, 2}};
           driver.Play(shape.seed % 2 == 0 ? mix + kMembers : mix, 150);
           driver.Heal();
           driver.CheckOrder(Driver::Order::kPerClient);
