@@ -203,7 +203,13 @@ void ExpectMerged(Disks disks, std::set<std::string>& cases) {
     EXPECT_EQ(RowsOf(result.disk), *expected);
     NoteCases(disks, cases);
     for (const std::string& loss : result.report.losses) {
-      EXPECT_NE(loss.find("replaced by a later leader"), std::string::npos) << loss;
+      // A switch may name writes that only their absent writer held.
+      const auto has_written = [&](const Disk& disk) {
+        return loss.contains("of origin " + std::to_string(disk.identity.node.value()) + ".");
+      };
+      EXPECT_TRUE(loss.contains("replaced by a later leader") ||
+                  (loss.contains("of origin ") && std::ranges::none_of(disks, has_written)))
+          << loss;
     }
   }
   if (disks.size() != 2) {
