@@ -39,7 +39,6 @@ class Versions : public testing::Test {
     }
     const std::vector<LogRecord> records = {SetHardState{kSystemGroup, {term, kA}}, append};
     for (const NodeId node : {kA, kB, kC}) {
-      cluster_.Wipe(node);
       cluster_.log(node).Append(PersistSeq(1), records);
       cluster_.log(node).Crash(1);
     }
@@ -64,30 +63,32 @@ TEST_F(Versions, AMajorityOfFoundersReachesTheLatest) {
   EXPECT_EQ(cluster_.raft(kC, kSystemGroup).log().last().index, Index(1));
 }
 
-TEST_F(Versions, ALinkedFounderOfThePreviousReleaseHoldsANewCluster) {
-  for (const NodeId old : {kA, kB, kC}) {
-    for (const NodeId node : {kA, kB, kC}) cluster_.Wipe(node);
-    for (const NodeId node : {kA, kB, kC}) Start({node}, node == old ? kPrevious : kLatest);
-    cluster_.Run(Seconds(2));
-    EXPECT_EQ(VersionAt(kA), kPrevious);
-  }
+class OldFounder : public Versions, public testing::WithParamInterface<std::uint32_t> {};
+INSTANTIATE_TEST_SUITE_P(EachNode, OldFounder, testing::Range(1U, 4U));
+
+TEST_P(OldFounder, HoldsANewClusterIfItIsLinked) {
+  const NodeId old(GetParam());
+  for (const NodeId node : {kA, kB, kC}) Start({node}, node == old ? kPrevious : kLatest);
+  cluster_.Run(Seconds(2));
+  EXPECT_EQ(VersionAt(kA), kPrevious);
 }
 
-TEST_F(Versions, AMajorityMigratesEachOldVersionBeforeAnyCommand) {
-  for (ClusterVersion old = kClusterVersion1; old < kPrevious; old = Next(old)) {
-    SCOPED_TRACE(old.value());
-    StoreOldLog(old);
-    Start({kA, kB}, kLatest);
-    EXPECT_EQ(cluster_.host(kA)->replica().cluster_version(), kPrevious);
-    const RequestId id = cluster_.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
-                                      EncodeCatalogueCommand(SetCalendar{-5, 7}));
-    EXPECT_EQ(DecodeCatalogueReply(ResultOf(id).bytes()).value().status,
-              CatalogueStatus::kCalendarSet);
-    EXPECT_EQ(VersionAt(kA), kPrevious);
-    EXPECT_EQ(CatalogueAt(kA).cluster_id() == ClusterId(77), old >= kClusterVersion4);
-    Run({kC}, kLatest);
-    EXPECT_EQ(VersionAt(kC), kLatest);
-  }
+class OldVersion : public Versions, public testing::WithParamInterface<std::uint32_t> {};
+INSTANTIATE_TEST_SUITE_P(Each, OldVersion, testing::Range(1U, kPrevious.value()));
+
+TEST_P(OldVersion, IsMigratedByAMajorityBeforeAnyCommand) {
+  const ClusterVersion old(GetParam());
+  StoreOldLog(old);
+  Start({kA, kB}, kLatest);
+  EXPECT_EQ(cluster_.host(kA)->replica().cluster_version(), kPrevious);
+  const RequestId id = cluster_.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+                                    EncodeCatalogueCommand(SetCalendar{-5, 7}));
+  EXPECT_EQ(DecodeCatalogueReply(ResultOf(id).bytes()).value().status,
+            CatalogueStatus::kCalendarSet);
+  EXPECT_EQ(VersionAt(kA), kPrevious);
+  EXPECT_EQ(CatalogueAt(kA).cluster_id() == ClusterId(77), old >= kClusterVersion4);
+  Run({kC}, kLatest);
+  EXPECT_EQ(VersionAt(kC), kLatest);
 }
 
 TEST_F(Versions, AMigrationNeedsNoDiskSpace) {
@@ -101,8 +102,8 @@ TEST_F(Versions, AMigrationNeedsNoDiskSpace) {
 TEST_F(Versions, AVoterAsksToLeadIfTheLeaderKeepsAnOldVersion) {
   StoreOldLog(kClusterVersion1);
   Start({kA, kB}, kLatest);
+  const LinkSession session = cluster_.packets().back().session;
   const auto asks_after = [&](PeerMessage message) {
-    const LinkSession session = cluster_.packets().back().session;
     cluster_.Feed(kB, FrameReceived{kA, session, {std::move(message)}});
     return std::ranges::any_of(cluster_.packets(), [](const Cluster::Packet& packet) {
       return packet.message == PeerMessage{kSystemGroup, TransferRequest{kB}};
@@ -111,6 +112,8 @@ TEST_F(Versions, AVoterAsksToLeadIfTheLeaderKeepsAnOldVersion) {
   const PeerMessage notice{kEveryGroup, ClockNotice{}};
   EXPECT_FALSE(asks_after(notice));
   asks_after({kSystemGroup, CommitNotice{Term(1), {Index(1), Term(1)}}});
+  cluster_.Run(Milliseconds(20));
+  ASSERT_EQ(cluster_.raft(kB, kSystemGroup).applied(), Index(1));
   EXPECT_TRUE(asks_after(notice));
 }
 

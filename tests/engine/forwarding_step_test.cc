@@ -21,6 +21,7 @@ class Asker : public ReplicaFixture {
   }
   const Effects& Ask(RequestKind kind, std::string payload, SessionId session = {},
                      SessionSeq seq = {}, GroupId group = kGroup) {
+    if (kind == RequestKind::kWrite) payload = AsWrite(std::move(payload));
     ClientRequests requests;
     last_ = Next(last_);
     requests.requests.push_back({.id = last_,
@@ -110,7 +111,7 @@ std::string SessionUnknown() {
 }
 Envelope EnvelopeOf(const ForwardedRequest& request) {
   Envelope envelope;
-  EXPECT_TRUE(DecodeEnvelope(request.payload.bytes(), envelope));
+  EXPECT_TRUE(DecodeEnvelope(Entry{Term(), request.kind, request.payload}, envelope));
   return envelope;
 }
 Nonce NonceOf(const ForwardedRequest& request) {
@@ -130,7 +131,7 @@ TEST(ForwardingStep, AWriteGoesToTheLeaderAtOnce) {
   ASSERT_EQ(Asker::Forwarded(effects, 2).size(), 1u);
   const ForwardedRequest sent = Asker::Forwarded(effects)[0];
   EXPECT_EQ(sent.id, f.last());
-  EXPECT_EQ(sent.kind, EntryKind::kCommand);
+  EXPECT_EQ(sent.kind, EntryKind::kSizedCommand);
   EXPECT_EQ(EnvelopeOf(sent).session, SessionId(7));
   EXPECT_EQ(EnvelopeOf(sent).seq, SessionSeq(1));
   EXPECT_TRUE(Asker::All<Reply>(effects).empty());
@@ -336,7 +337,8 @@ TEST(ForwardingStep, RefusedAtTheDoorIsNotApplied) {
   Options options = Asker::DefaultOptions();
   options.max_requests = 2;
   options.max_parked_requests = 1;
-  options.kv.max_batch_bytes = 100;
+  options.kv.max_batch_bytes = options.kv.max_txn_bytes = 100;
+  options.kv.max_batch_operations = options.kv.max_txn_operations = 1;
   Asker f(3, options);
   const auto told = [&](RequestKind kind, std::string payload, GroupId group) {
     const Effects effects =

@@ -127,22 +127,23 @@ ReadLog AskedForAPeer(Fixture& f) {
 
 LogRead Failed(const ReadLog& read) { return {read.id, read.group, read.first, {}, false}; }
 
-TEST(Rule05, AnOwnEntryThatCannotBeReadStopsTheNode) {
+TEST(Rule05, AnOwnEntryThatCannotBeReadIsRepaired) {
   Fixture f = WithNothingInMemory({});
   const Effects asked = f.HeartbeatFrom(2, {Fixture::kGroup, Term(1), ReadCounter(0), At(2, 1)});
   const Effects effects = f.Step(Failed(Fixture::All<ReadLog>(asked).at(0)));
-  EXPECT_EQ(Fixture::All<Stop>(effects), std::vector<Stop>{Stop{StopReason::kDataLoss}});
-  EXPECT_TRUE(f.replica().stopped());
+  EXPECT_TRUE(Fixture::All<Stop>(effects).empty());
+  EXPECT_TRUE(f.replica().log_repair().is_active());
 }
 
 // The answer comes when the leadership that asked is over: what the disk holds is lost all the same.
-TEST(Rule05, AnOwnEntryThatCannotBeReadStopsANodeThatNoLongerWaitsForIt) {
+TEST(Rule05, AnOwnEntryThatCannotBeReadIsRepairedThoughNothingWaitsForIt) {
   Fixture f = WithNothingInMemory(At(3, 1));
   const ReadLog asked = AskedForAPeer(f);
   f.From(2, f.Append(Next(f.Group().term()), f.Group().log().last(), {}, Index(3)));
   ASSERT_FALSE(f.Group().leads());
   const Effects effects = f.Step(Failed(asked));
-  EXPECT_EQ(Fixture::All<Stop>(effects), std::vector<Stop>{Stop{StopReason::kDataLoss}});
+  EXPECT_TRUE(Fixture::All<Stop>(effects).empty());
+  EXPECT_TRUE(f.replica().log_repair().is_active());
 }
 
 TEST(Rule05, AReadThatWasOvertakenByACompactionIsNoLoss) {

@@ -161,7 +161,7 @@ TEST(ReplicaValue, ACopyGoesItsOwnWayAndGivesTheSameEffectsForTheSameInputs) {
                             RequestKind::kWrite,
                             SessionId(7),
                             SessionSeq(f.last_request().value()),
-                            Payload("x"),
+                            Payload(Fixture::AsWrite("x")),
                             {}});
   EXPECT_EQ(copy.Step(f.now(), again), here);
   EXPECT_EQ(copy.StateDigest(), f.replica().StateDigest());

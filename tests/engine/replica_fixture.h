@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
 #include "engine/replica.h"
 
 namespace quorate {
@@ -74,6 +75,11 @@ class ReplicaFixture {
     return Step(Wakeup{});
   }
   const Effects& Pass(Duration by) { return PassTo(now_.mono + by); }
+  // A step never decodes a write, so any text with the tag of a batch will do.
+  static std::string AsWrite(std::string text) {
+    text.front() = static_cast<char>(kTxnBatchTag);
+    return text;
+  }
   const Effects& Propose(std::string command) {
     ClientRequests requests;
     last_request_ = Next(last_request_);
@@ -83,7 +89,7 @@ class ReplicaFixture {
                                  RequestKind::kWrite,
                                  SessionId(7),
                                  SessionSeq(last_request_.value()),
-                                 Payload(std::move(command)),
+                                 Payload(AsWrite(std::move(command))),
                                  {}});
     return Step(requests);
   }

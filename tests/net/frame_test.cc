@@ -90,7 +90,16 @@ RC_GTEST_PROP(Frame, BodyOfRandomBytesUnderAGoodCrcIsRefusedOrAnotherFrame,
 }
 
 TEST(Frame, EncodingsAreTheStoredOnes) {
-  EXPECT_EQ(absl::BytesToHexString(EncodeFrame(SomeHello())).substr(16),
+  HelloFrame hello = SomeHello();
+  EXPECT_EQ(absl::BytesToHexString(EncodeFrame(hello)).substr(40),
+            "07"
+            "01"
+            "01020307"
+            "01"
+            "04050608"
+            "00000000000000000000");
+  hello.protocol = 2;
+  EXPECT_EQ(absl::BytesToHexString(EncodeFrame(hello)).substr(16),
             "0101"
             "01"
             "02"
@@ -100,7 +109,7 @@ TEST(Frame, EncodingsAreTheStoredOnes) {
             "01020307"
             "01"
             "04050608");
-  EXPECT_EQ(absl::BytesToHexString(EncodeFrame(SomeHello())).substr(0, 8), "17000000");
+  EXPECT_EQ(absl::BytesToHexString(EncodeFrame(hello)).substr(0, 8), "17000000");
   BatchFrame batch{NodeId(1), NodeId(2), kMine, kYours, {{GroupId(7), TimeoutNow{Term(8)}}}};
   EXPECT_EQ(absl::BytesToHexString(EncodeFrame(batch)).substr(16),
             "0102"

@@ -227,7 +227,7 @@ inline EraGossip AnyGossip() {
       }
       for (std::size_t left = AnySize(2); left > 0; --left) {
         const OriginPlace last{OriginSeq(1 + AnySize(1000)), Any<Stamp>(), Digest{AnyU64()}};
-        std::get<EraHave>(gossip.message).tips.push_back({AnyWriter(), last, AnyFlag()});
+        std::get<EraHave>(gossip.message).tips.push_back({AnyWriter(), last});
       }
       break;
     case 2:

@@ -45,7 +45,6 @@ TEST(LinkProperty, FixedSchedulesHoldAndReachEveryCorner) {
     const LinkWorld world = WorldAfter(moves, static_cast<std::uint16_t>(Mix(seed)));
     ASSERT_EQ(world.violation(), "") << "seed " << seed;
     sum.ups += world.reached().ups;
-    sum.ups_by_batch += world.reached().ups_by_batch;
     sum.downs += world.reached().downs;
     sum.delivered += world.reached().delivered;
     sum.restarts_while_up += world.reached().restarts_while_up;
@@ -55,7 +54,6 @@ TEST(LinkProperty, FixedSchedulesHoldAndReachEveryCorner) {
     return sum.rejected[static_cast<std::size_t>(reason)];
   };
   EXPECT_GT(sum.ups, 20'000u);
-  EXPECT_GT(sum.ups_by_batch, 100u);
   EXPECT_GT(sum.downs, 5'000u);
   EXPECT_GT(sum.delivered, 30'000u);
   EXPECT_GT(sum.restarts_while_up, 1'000u);

@@ -28,7 +28,6 @@ struct Move {
 // What a schedule got to: a property that reaches nothing proves nothing.
 struct Reached {
   std::size_t ups = 0;
-  std::size_t ups_by_batch = 0;
   std::size_t downs = 0;
   std::size_t delivered = 0;
   std::size_t restarts_while_up = 0;
@@ -194,10 +193,7 @@ class LinkWorld {
     Frame frame = std::move(*at);
     bag_.erase(at);
     const std::size_t to = ReceiverOf(frame).value() - 1;
-    const bool batch = std::holds_alternative<BatchFrame>(frame);
-    const std::size_t ups = reached_.ups;
     Feed(to, [&](Link& link, LinkOutputs& out) { link.OnFrame(now_, std::move(frame), out); });
-    if (batch && reached_.ups > ups) ++reached_.ups_by_batch;
   }
 
   template <class Do>

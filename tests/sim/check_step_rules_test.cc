@@ -60,7 +60,8 @@ struct Checked {
 };
 
 ClientRequests OneRequest(RequestKind kind) {
-  return {{{RequestId(1), kGroup, kind, SessionId(7), SessionSeq(1), Payload("x"), {}}}};
+  const Payload payload(ReplicaFixture::AsWrite("x"));
+  return {{{RequestId(1), kGroup, kind, SessionId(7), SessionSeq(1), payload, {}}}};
 }
 
 Effects Refused(Refusal refusal) {

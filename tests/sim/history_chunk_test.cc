@@ -40,7 +40,7 @@ class Chunks : public ::testing::Test {
   }
   void Put(const std::string& key, const std::string& value) {
     index_ = Next(index_);
-    checker_.OnCommitted(kDefaultNamespace, index_, CommandEntry(0, 0, quorate::Put{key, value}));
+    checker_.OnCommitted(kDefaultNamespace, index_, CommandEntry(0, 0, sim::Put{key, value}));
   }
   void Leave(std::uint64_t number, const std::string& bytes, std::uint64_t at = 3) {
     SnapshotChunk chunk{.term = Term(1),

@@ -31,6 +31,7 @@ constexpr auto kExemptions = std::to_array<Exemption>({
     {"about", "describes the file"},
     {"weight", "describes the file"},
     {"aim", "aimed.json draws from all of it"},
+    {"cluster.old_version", "only one older version can be linked"},
     {"cluster.options.max_rebuild_gaps", "a small value can make a repair impossible"},
     {"cluster.options.max_recovery_row_bytes", "a small value can make a repair impossible"},
     {"cluster.options.max_recovery_search_bytes", "a small value can make a repair impossible"},

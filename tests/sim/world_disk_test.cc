@@ -207,7 +207,7 @@ TEST(SimDisk, AnyRowMayRotAtRestAndIsRefusedAtTheNextBoot) {
     for (const std::string& key : disk.log.corrupt_keys()) kinds.insert(ParseLogKey(key)->tag);
     rotten += disk.log.corrupt_keys().size();
   }
-  EXPECT_EQ(kinds.size(), 7u);  // every kind of row but entries, of which there are none yet
+  EXPECT_EQ(kinds.size(), 8u);  // every kind of row but entries, of which there are none yet
   EXPECT_GT(rotten, 400u / 8);  // a quarter of the boots, and the log in three quarters of them
   EXPECT_LT(rotten, 400u / 4);
 }

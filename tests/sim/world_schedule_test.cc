@@ -183,7 +183,7 @@ TEST(Damage, IsMendedByTheNextStartIfItWasCompactedAwayAndOnlyThen) {
       R"({"at":"3s","do":"corrupt","node":1,"store":"log"},{"at":"5s","do":"crash","node":1,"for":"100ms"})");
   std::size_t mended = 0;
   std::size_t stayed = 0;
-  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     const RunConfig config = Draw(scenario, seed);
     World world(config, seed, RunSettings{});
     const RunGuard guard(world.shared().marks);
