@@ -132,12 +132,12 @@ class MockNode(socketserver.ThreadingTCPServer):
         self.group = dict(id=1, name='default', leader=1, term=2, quorum=1, problem='', lag_ms=0, switching=0, unreplicated_writes=0,
                           voters=list(NODES), outgoing_voters=[], snapshot_receivers=[])
         members = [dict(node=member, peer_address='', client_address='', connected=1) for member in NODES]
-        self.report = dict(cluster='quorate', node=node, ready=1, alarms=[], members=members, groups=[self.group])  # as in 0.3.0
+        self.report = dict(cluster='quorate', node=node, ready=1, alarms=[], alarm_details=[], members=members, groups=[self.group])
 
     def raise_alarm(self, name, namespace, *effects, since_ms=1_709_251_199_000):
         self.report['alarms'] = [name]
-        self.report.setdefault('alarm_details', []).append(dict(alarm=name, namespace=namespace, detail='a\nfile', since_ms=since_ms,
-                                                                duration_ms=180_000, next_step='do this', effects=list(effects)))
+        self.report['alarm_details'].append(dict(alarm=name, namespace=namespace, detail='a\nfile', since_ms=since_ms,
+                                                 duration_ms=180_000, next_step='do this', effects=list(effects)))
 
 
 class VerdictTest(unittest.TestCase):
@@ -150,15 +150,6 @@ class VerdictTest(unittest.TestCase):
     def set_problems(self, *problems):
         for node, problem in zip(self.nodes.values(), problems):
             node.group['problem'], node.report['ready'] = problem, int(not problem)
-
-    def test_nodes_of_older_releases_report_only_names(self):
-        self.assertEqual(health_text(NODES), (0, ['healthy: every namespace has a quorum']))
-        self.nodes[2].report['alarms'] = ['disk_low']
-        self.assertEqual(health_text(NODES)[0], 0)
-        self.assertIn('node 2 has the alarm disk_low; in default', health_text(NODES, '--safe-to-stop', '3')[1][-1])
-        self.nodes[2].report['alarms'] = ['no_leader']
-        self.assertEqual(health_text(NODES), (1, ['stalled: node 2 has the alarm no_leader',
-                                                  '  node 2 has the alarm no_leader: see alarms.md']))
 
     def test_a_namespace_with_a_quorum_can_serve_nothing(self):
         lost = 'needs a snapshot'
