@@ -30,10 +30,12 @@ def put(key, value, **fields):
 
 
 class ClusterTest(unittest.TestCase):
+    settings = {}
+
     @classmethod
     def setUpClass(cls):
         directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT))
+        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT, **cls.settings))
         cls.cluster.create(NODE)
 
 
