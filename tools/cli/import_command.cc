@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "net/transport/secret_text.h"
 #include "tools/cli/etcd_follow.h"
 #include "tools/cli/etcd_import.h"
 #include "tools/cli/interrupt.h"
