@@ -129,7 +129,8 @@ class Host {
   EntryLoads loads_{ports_.loader, ports_.clients, replica_.options().kv};
   host::WorkQueue queue_{ports_.loader, replica_.options().election_timeout_max};
   host::DurabilityGate gate_{ports_.wire, ports_.clients, queue_};
-  host::Worker worker_{{replica_, store_, states_, queue_, loads_, ports_.clients, ports_.loader}};
+  host::Worker worker_{
+      {replica_.options(), store_, states_, queue_, loads_, ports_.clients, ports_.loader}};
   host::FaultHandler faults_{replica_, store_, states_, queue_, ports_.clients};
   std::optional<PendingFlush> flush_;
   std::optional<Input> last_answer_;

@@ -6,7 +6,6 @@
 
 #include "engine/history/changes.h"
 #include "engine/kv/own_query.h"
-#include "engine/replica.h"
 
 namespace quorate::host {
 namespace {
@@ -61,8 +60,7 @@ struct Worker::Attempt {
 };
 
 Worker::Worker(const Dependencies& uses)
-    : replica_(uses.replica),
-      options_(uses.replica.options()),
+    : options_(uses.options),
       store_(uses.store),
       states_(uses.states),
       queue_(uses.queue),

@@ -14,6 +14,7 @@
 #include "engine/host/snapshot_worker.h"
 #include "engine/host/state_table.h"
 #include "engine/host/work_queue.h"
+#include "engine/options.h"
 #include "engine/ports.h"
 #include "engine/repair/state_builder.h"
 
@@ -23,7 +24,7 @@ class Worker {
  public:
   // All must outlive it.
   struct Dependencies {
-    const Replica& replica;
+    const Options& options;
     DamageTrap& store;
     StateTable& states;
     WorkQueue& queue;
@@ -74,7 +75,6 @@ class Worker {
   void UnparkIfLive(GroupId group);
   bool DeleteState(const MapSpace& space);
 
-  const Replica& replica_;
   const Options& options_;
   DamageTrap& store_;
   StateTable& states_;

@@ -122,7 +122,7 @@ struct Parts final : ClientsPort {
   StateTable states;
   WorkQueue queue{nullptr, {}};
   EntryLoads loads{nullptr, *this, replica.options().kv};
-  Worker worker{{replica, store, states, queue, loads, *this, nullptr}};
+  Worker worker{{replica.options(), store, states, queue, loads, *this, nullptr}};
   FaultHandler faults{replica, store, states, queue, *this};
 };
 
