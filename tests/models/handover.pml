@@ -101,7 +101,7 @@ inline Report() {
   TRY(n != LEAVER || me.applied == VOTER || !is_unsynced || BUG == REPORTS_EPOCH_EARLY -> me.reported_epoch = me.applied)
 }
 
-/* Code: PeerReports::Screen */
+/* Code: PeerReports::ForgetIfHoldsLess */
 inline Reconnect() {
   n != 0 -> me.reported_epoch = 0; EACH_ORIGIN(o) { me.reported[o] = 0 }
 }
