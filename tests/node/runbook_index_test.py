@@ -18,10 +18,12 @@ RUNBOOKS = {
         'Few inodes': 'inodes_test.py',
     },
     'backups.md': {
-        'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
+        'Backup files': 'runbooks_test.py:backup_and_restore backup_test.py',
         'Getting deleted keys back': 'operator_test.py:a_deleted_key copy_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore restore_test.py:giving_up',
-        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
+        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups',
+        'Restoring all nodes': 'restore_test.py:restored_directories',
+        'The wait after a start': 'start_wait_test.py',
         'An old copy in a running cluster': 'old_disk_test.py disk_copies_test.py start_wait_test.py',
         'Rehearse a restore beside production': 'runbooks_test.py:rehearse_a_restore disk_copies_test.py:a_drill',
         'Move a node or a cluster to new disks': 'runbooks_test.py:move_to_new_disks disk_copies_test.py:deleting_the_birth_file',
@@ -59,6 +61,7 @@ RUNBOOKS = {
     'long-outages.md': {
         'Disk space without a majority': 'partition_space_test.py',
         'Backups without a quorum': 'no_quorum_test.py:a_lone_node',
+        'Many restarts': 'many_restarts_test.py',
     },
     'lost-zone.md': {
         **dict.fromkeys(['A lost zone', '1. Prepare', '2. Switch to strong without the zone', '3. Write without a quorum',
@@ -115,7 +118,7 @@ RUNBOOKS = {
 REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'production.md', 'promises.md']
 REFERENCE_SECTIONS = {
     'alarms.md': ['Alarms and exit codes', 'Exit codes'],
-    'backups.md': ['What a backup holds'],
+    'backups.md': ['Backups and restores', 'What is promised', 'What a backup holds'],
     'clocks.md': ['Clocks'],
     'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
     'disk-faults.md': ['Disk faults'],
