@@ -222,7 +222,7 @@ class ClientsTest(ClientTestCase):
             write()
             cluster.start(node)
             write()
-            cluster.wait_for(node)
+            cluster.wait_until_ready(node)
             if node == leader:
                 while len(python_keys) < len(written):
                     python_keys += [event.key.decode() for event in responses.get(timeout=60).events]

@@ -10,6 +10,7 @@ import ssl
 import subprocess
 import tempfile
 
+import admin_api
 from common import wait_until
 from local_cluster import Cluster
 
@@ -80,6 +81,10 @@ class EtcdApiCluster(contextlib.ExitStack):
     def wait_for(self, *nodes):
         for node in nodes:
             wait_until(lambda: self.ask(node, 'kv/range', {'key': encoded('ready')}), f'node {node} serves linearizable reads')
+
+    def wait_until_ready(self, node):
+        """Afterwards another node may be stopped."""
+        self.wait_for(node)
 
     def leader(self):
         found = []
@@ -160,6 +165,10 @@ class Quorate(EtcdApiCluster):
 
     def start(self, node):
         self.nodes.start(self.program, node)
+
+    def wait_until_ready(self, node):
+        """A restarted node serves reads a heartbeat before it counts towards a majority."""
+        admin_api.wait_until_ready(self.nodes, node)
 
     def kill(self, node):
         self.nodes.kill(node)
