@@ -67,6 +67,7 @@ void AddProcess(const ProcessConfig& config, std::int64_t zones, Names& names) {
 
 void AddDisk(const DiskConfig& config, Names& names) {
   names.Add(On(config.self_flush_parts), "disk.self_flush");
+  names.Add(On(config.tail_parts), "disk.tail");
   names.Add(On(config.sync_error_parts), "disk.sync_error");
   names.Add(On(config.write_error_parts), "disk.write_error");
   names.Add(On(config.map_error_parts), "disk.map_error");

@@ -1,7 +1,7 @@
 // sim/machine/background_reads.h — runs the jobs of the cache's loader and warmer in simulated time.
 //
 // Model: a job reads the disk when it begins or when it ends. Most are quick, and some take long enough for their rows to be
-//   overwritten, flushed and evicted. Others race with a flush and with evictions on purpose. What a job leaves in the cache
+//   overwritten, flushed and evicted. A disk that stalls delays them further, and so does `disk.tail`. Others race with a flush and with evictions on purpose. What a job leaves in the cache
 //   is checked at once.
 #pragma once
 #include <algorithm>
@@ -26,6 +26,7 @@ class SimBackgroundReads {
     GapCache& gaps;
     const Kv& checked;                  // compares each read of the buffer with the reference store
     std::function<void()> begin_flush;  // finishes the previous one
+    std::function<std::int64_t()> load_end;  // when the disk lets a read that begins now end
   };
 
   // The references must outlive it.
@@ -106,7 +107,7 @@ class SimBackgroundReads {
       if (reads_now) source.Read(*job);
       const std::uint64_t max_ns = choices_.Below(4) == 0 ? slow_ns : kQuickNs;
       const auto takes_ns = static_cast<std::int64_t>(1 + choices_.Below(max_ns));
-      jobs.push_back({*std::move(job), shared_.now() + takes_ns, reads_now});
+      jobs.push_back({*std::move(job), store_.load_end() + takes_ns, reads_now});
     }
     return has_added;
   }

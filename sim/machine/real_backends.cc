@@ -252,13 +252,15 @@ void SegmentBackend::OnRecoveredFromDamage(const KvReader& recovered) {
 
 // ---- the write buffer ----------------------------------------------------------------------------------
 
-BufferBackend::BufferBackend(Shared& shared, NodeId node, MemKv& reference)
+BufferBackend::BufferBackend(Shared& shared, NodeId node, MemKv& reference,
+                             std::function<std::int64_t()> load_end)
     : CheckedKv(shared.verdicts, NodeName(node) + ": the write buffer", reference),
       shared_(shared),
       boots_(BackendChoice(shared, "buffer.boot", node)),
       steps_(BackendChoice(shared, "buffer.step", node)),
       crashes_(BackendChoice(shared, "buffer.crash", node)),
-      read_choices_(BackendChoice(shared, "buffer.read", node)) {}
+      read_choices_(BackendChoice(shared, "buffer.read", node)),
+      load_end_(std::move(load_end)) {}
 
 void BufferBackend::Open() {
   flush_.reset();
@@ -271,7 +273,7 @@ void BufferBackend::Open() {
       *buffer_, [] { return MonoTime(); }, Duration());
   reads_ = std::make_unique<SimBackgroundReads>(
       shared_, read_choices_,
-      SimBackgroundReads::Store{*buffer_, *gaps_, *this, [this] { BeginFlush(); }});
+      SimBackgroundReads::Store{*buffer_, *gaps_, *this, [this] { BeginFlush(); }, load_end_});
   flush_bytes_ = kBufferFlushBytes[boots_.Below(kBufferFlushBytes.size())];
   flushed_upto_ = reference().written();
 }

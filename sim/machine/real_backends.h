@@ -96,7 +96,9 @@ class SegmentBackend final : public CheckedKv {
 // flush thread are interleaved with the writes.
 class BufferBackend final : public CheckedKv {
  public:
-  BufferBackend(Shared& shared, NodeId node, MemKv& reference);
+  // `load_end`: as in `SimBackgroundReads::Store`.
+  BufferBackend(Shared& shared, NodeId node, MemKv& reference,
+                std::function<std::int64_t()> load_end);
 
   // Starts with an empty buffer over the rows of the reference store.
   void Open();
@@ -126,6 +128,7 @@ class BufferBackend final : public CheckedKv {
   Choice steps_;
   Choice crashes_;
   Choice read_choices_;
+  std::function<std::int64_t()> load_end_;
   MemKv disk_;
   std::unique_ptr<BufferedKv> buffer_;         // over `disk_`
   std::unique_ptr<GapCache> gaps_;             // over `buffer_`; it takes every scan for a slow one

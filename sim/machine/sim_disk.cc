@@ -70,6 +70,7 @@ SimDisk::SimDisk(Shared& shared, NodeId node) : shared_(shared), node_(node), fa
   map_error_ = config.map_error_parts.At(entity);
   corrupt_ = config.corrupt_row_parts.At(entity);
   lying_sync_ = config.lying_sync_parts.At(entity);
+  tail_ = config.tail_parts.At(entity);
   self_flush_ = config.self_flush_parts.At(entity);
   sync_time_ = Choice(seed, "disk.sync", entity);
   read_time_ = Choice(seed, "disk.read", entity);
@@ -83,11 +84,12 @@ SimDisk::SimDisk(Shared& shared, NodeId node) : shared_(shared), node_(node), fa
   at_rest_choice_ = Choice(seed, "disk.corrupt_at_rest", entity);
   flush_error_choice_ = Choice(seed, "disk.flush_error", entity);
   self_flush_choice_ = Choice(seed, "disk.self_flush", entity);
+  tail_choice_ = Choice(seed, "disk.tail", entity);
   kept_log_ = Choice(seed, "disk.kept_log", entity);
   kept_map_ = Choice(seed, "disk.kept_map", entity);
   if (config.segment_bytes == 0) return;
   segments_ = std::make_unique<SegmentBackend>(shared, node, log);
-  buffer_ = std::make_unique<BufferBackend>(shared, node, map);
+  buffer_ = std::make_unique<BufferBackend>(shared, node, map, [this] { return LoadEnd(); });
 }
 
 SimDisk::~SimDisk() = default;
@@ -143,6 +145,16 @@ std::int64_t SimDisk::EndOf(std::int64_t ns, std::optional<StorePart> store) {
   busy_until_ = std::max(busy_until_, end);
   if (end - now > patience_ns_) troubled_until_ = std::max(troubled_until_, end);
   return end;
+}
+
+std::int64_t SimDisk::Tail() {
+  const NodeFates::Strike strike = fates_.Ask(NodeSite::kTail, tail_choice_, NowOf(tail_));
+  if (healed || !strike.bits) return 0;
+  const std::int64_t ns = fates_.scripted() ? static_cast<std::int64_t>(*strike.bits)
+                                            : Sample(shared_.config.disk.tail_ns, *strike.bits);
+  fates_.Note(NodeSite::kTail, strike.nth, ns);
+  Inject(shared_, node_, "disk.tail");
+  return ns;
 }
 
 void SimDisk::Slow(std::int64_t until, std::int64_t factor, std::optional<StorePart> store) {

@@ -151,12 +151,14 @@ class SimDisk {
     return EndOf(fates_.Time(NodeSite::kSync, sync_time_, sync_), StorePart::kLog);
   }
   std::int64_t ReadEnd() {
-    return EndOf(fates_.Time(NodeSite::kRead, read_time_, read_), StorePart::kLog);
+    return EndOf(fates_.Time(NodeSite::kRead, read_time_, read_) + Tail(), StorePart::kLog);
   }
   std::int64_t WorkEnd() { return EndOf(fates_.Time(NodeSite::kWork, work_time_, work_)); }
   std::int64_t FlushEnd() {
-    return EndOf(fates_.Time(NodeSite::kFlush, flush_time_, flush_), StorePart::kMap);
+    return EndOf(fates_.Time(NodeSite::kFlush, flush_time_, flush_) + Tail(), StorePart::kMap);
   }
+  // The earliest end of a background read of the state store.
+  std::int64_t LoadEnd() { return EndOf(Tail()); }
   // From now on what takes longer counts as trouble; until when it lasts.
   void SetPatience(std::int64_t patience_ns) { patience_ns_ = patience_ns; }
   std::int64_t troubled_until() const { return troubled_until_; }
@@ -200,6 +202,9 @@ class SimDisk {
     std::optional<StorePart> store;
   };
 
+  // The extra duration of the next read or flush; mostly 0.
+  std::int64_t Tail();
+
   Shared& shared_;
   NodeId node_;
   NodeFates fates_;
@@ -222,6 +227,8 @@ class SimDisk {
   Choice sync_time_, read_time_, work_time_, flush_time_;
   std::int64_t lying_sync_ = 0;
   Choice lying_sync_choice_;
+  std::int64_t tail_ = 0;
+  Choice tail_choice_;
   Choice write_error_choice_, sync_error_choice_, map_error_choice_, corrupt_choice_,
       self_flush_choice_, at_rest_choice_, flush_error_choice_;
   Choice kept_log_, kept_map_;

@@ -150,6 +150,7 @@ void SetExtremes(AimSettings& it, AimDice& dice) {
   if (dice.OneIn(12)) it.SetBetween("cluster.options.log_budget_bytes", "2KiB", "16KiB");
   if (dice.OneIn(8)) it.SetBetween("cluster.options.rebalance_every", "50ms", "500ms");
   if (dice.OneIn(8)) it.SetBetween("process.aimed_crash", "0.1", "0.4");
+  if (dice.OneIn(4)) it.SetBetween("disk.tail", "0.02", "0.5");
 }
 
 }  // namespace

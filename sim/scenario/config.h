@@ -157,10 +157,12 @@ enum class CrashUnsynced : std::uint8_t {
 };
 
 struct DiskConfig {
-  DistPerEntity sync_ns;     // a sync of the log, per node
-  DistPerEntity read_ns;     // a read of the log
-  DistPerEntity work_ns;     // one piece of state-machine work
-  DistPerEntity flush_ns;    // of the map
+  DistPerEntity sync_ns;   // a sync of the log, per node
+  DistPerEntity read_ns;   // a read of the log
+  DistPerEntity work_ns;   // one piece of state-machine work
+  DistPerEntity flush_ns;  // of the map
+  PerEntity tail_parts;    // per read or flush: it takes `tail_ns` longer
+  Dist tail_ns;
   PerEntity crash_unsynced;  // of CrashUnsynced, per node
   PerEntity
       self_flush_parts;  // after a piece of work the map makes all that it holds durable by itself

@@ -159,6 +159,11 @@ void AddDiskFields(std::vector<Field>& fields) {
   Add(fields, "disk.flush", PerEventOfEntity{Into(Disk, &DiskConfig::flush_ns)},
       Span(R"({"dist":"exp","min":"0.5ms","mean":"5ms","max":"200ms"})"),
       "Duration of a state store flush.");
+  Add(fields, "disk.tail", PerNodeOrLink{Into(Disk, &DiskConfig::tail_parts)}, Chance("0"),
+      "Share of log reads, background reads and flushes that take disk.tail_by longer.");
+  Add(fields, "disk.tail_by", PerEvent{Into(Disk, &DiskConfig::tail_ns)},
+      Span(R"({"dist":"log","min":"10ms","max":"2s"})"),
+      "Extra duration of the operations chosen by disk.tail.");
   Field& unsynced =
       Add(fields, "disk.crash_unsynced", PerNodeOrLink{Into(Disk, &DiskConfig::crash_unsynced)},
           {Unit::kWord, "\"lose-suffix\"", 0, 2}, "What a crash does to unsynced batches.");

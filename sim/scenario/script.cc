@@ -34,6 +34,7 @@ std::int64_t ScriptedNode::*UsualTimeOf(NodeSite site) {
     case NodeSite::kMapError:
     case NodeSite::kCorrupt:
     case NodeSite::kLyingSync:
+    case NodeSite::kTail:
     case NodeSite::kSelfFlush:
     case NodeSite::kRecoveryCrash:
     case NodeSite::kCrash:
@@ -46,7 +47,7 @@ const char* NameOf(NodeSite site) {
   static constexpr std::array kKeys = {"sync",       "read",        "work",           "flush",
                                        "sync_error", "write_error", "map_error",      "corrupt_row",
                                        "self_flush", "restart",     "recovery_crash", "crash",
-                                       "lying_sync"};
+                                       "lying_sync", "tail"};
   static_assert(kKeys.size() == kNodeSites);
   return kKeys.at(static_cast<std::size_t>(site));
 }

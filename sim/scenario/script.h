@@ -92,8 +92,9 @@ enum class NodeSite : std::uint8_t {
   kRecoveryCrash,  // power fails in the middle of this boot (from 0); `kept` survives
   kCrash,          // a crash that no schedule ordered; `kept` survives
   kLyingSync,      // the sync says that all is durable, and nothing is
+  kTail,           // the read or flush takes `value` ns longer
 };
-inline constexpr std::size_t kNodeSites = 13;
+inline constexpr std::size_t kNodeSites = 14;
 const char* NameOf(NodeSite site);  // the key of the file
 
 struct NodeDeviation {

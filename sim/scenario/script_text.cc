@@ -254,7 +254,8 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
     field("node", self.node, kRequired);
     field("nth", self.nth, kRequired, kAsAmount);
     const char* const key = NameOf(self.site);
-    if (UsualTimeOf(self.site)) return field(key, self.value, kAlwaysWritten, AsDuration());
+    if (UsualTimeOf(self.site) || self.site == NodeSite::kTail)
+      return field(key, self.value, kAlwaysWritten, AsDuration());
     if (self.site == NodeSite::kCorrupt) return field(key, self.value, kAlwaysWritten, AsHex{});
     if (self.site == NodeSite::kCrash || self.site == NodeSite::kRecoveryCrash)
       return field(key, self.kept, kAlwaysWritten);

@@ -156,6 +156,7 @@ std::int64_t Times(std::int64_t parts, std::int64_t count) {
 //
 // Nothing can be said
 //   - of links that overflow: what comes together is lost together;
+//   - of disks whose reads are sometimes very slow;
 //   - of a request that a node holds for less than one try;
 //   - if a leader's write may take longer than the least election timeout, its own and the one under way before it:
 //     it takes its disk for hung, and leaves, as it must;
@@ -164,7 +165,7 @@ std::int64_t Times(std::int64_t parts, std::int64_t count) {
 std::optional<std::int64_t> CalmSpan(const RunConfig& config) {
   const NetworkConfig& network = config.network;
   const DiskConfig& disk = config.disk;
-  if (!network.capacity_bytes.AlwaysZero()) return std::nullopt;
+  if (!network.capacity_bytes.AlwaysZero() || !disk.tail_parts.AlwaysZero()) return std::nullopt;
   Spans latency;
   Spans writes;
   for (std::uint32_t a = 1; a <= config.cluster.nodes; ++a) {

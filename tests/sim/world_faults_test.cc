@@ -523,6 +523,20 @@ INSTANTIATE_TEST_SUITE_P(
                      [](SimDisk& disk) { return disk.FlushesItself(); }, std::nullopt}),
     NameOfParam);
 
+TEST(DiskTail, DelaysReadsAndFlushesUntilHealing) {
+  RunConfig config = Draw(ScenarioOf(R"({"format":1,"about":"Test.",
+    "disk":{"tail":1,"tail_by":"10s"}})"),
+                          4);
+  config.time.warm_up_ns = 0;
+  Shared shared(config, 4, RunSettings{});
+  SimDisk disk(shared, NodeId(1));
+  EXPECT_LT(disk.SyncEnd(), kSecond);
+  EXPECT_GE(std::min({disk.ReadEnd(), disk.FlushEnd(), disk.LoadEnd()}), 10 * kSecond);
+  EXPECT_GE(disk.busy_until(), 10 * kSecond);
+  disk.Heal(kSecond);
+  EXPECT_LE(std::max({disk.ReadEnd(), disk.FlushEnd(), disk.LoadEnd()}), kSecond);
+}
+
 // ---- switched off --------------------------------------------------------------------------------------
 
 // Each class of scenarios/smoke/wide.json that has an `off`, and whether it is there in a run.
