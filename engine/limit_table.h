@@ -63,8 +63,8 @@
   LIMIT(max_removal_factor, 32, 1, 3, "Factor by which a collection of tombstones grows to keep up with writes.") \
   LIMIT(spans_between_coarsenings, 32, 1, 4, "Time spans of an origin's entries that are added before old ones are joined.") \
   LIMIT(max_closed_logs, 32, 1, 2, "Logs of former boots that wait for all members. With more, a majority seals them.") \
-  LIMIT(max_own_logs, 256, 2, 0, "Unsealed logs of its own boots with which a node refuses writes. Also applies to fallback.") \
-  LIMIT(max_sealed_ends, 256, 1, 0, "Sealed logs of each origin whose ends are remembered. Entries of older ones count as delivered.")
+  LIMIT(max_own_logs, 256, 2, 4, "Unsealed logs of its own boots with which a node refuses writes. Also applies to fallback.") \
+  LIMIT(max_sealed_ends, 256, 1, 3, "Sealed logs of each origin whose ends are remembered. Entries of older ones count as delivered.")
 
 #define QUORATE_KV_LIMITS(LIMIT) \
   LIMIT(max_namespaces, 1000, 1, 4, "Maximum namespaces. A run allows at least those that it starts with.") \
@@ -72,11 +72,11 @@
   LIMIT(max_nonce_nodes, 64, 2, 4, "Nodes whose latest catalogue commands and session openings are remembered.") \
   LIMIT(max_leases, 250'000, 1, 4, "Maximum leases of a namespace.") \
   LIMIT(max_late_eras, 16, 1, 2, "Maximum eras with outstanding late writes, and closed ones that are remembered.") \
-  LIMIT(max_fallback_cursors, 256, 1, 0, "Fallback logs of each origin whose cursors are remembered.") \
+  LIMIT(max_fallback_cursors, 256, 1, 3, "Fallback logs of each origin whose cursors are remembered.") \
   LIMIT(max_late_list_bytes, 256 << 20, 1, 1, "A larger list of late writes is full. The checks model only 1 and the default.") \
   LIMIT(max_displaced_bytes, 4 << 20, 1, 100, "A log entry decides no more late writes once they have displaced so much.") \
-  LIMIT(max_markers, 500'000, 1, 0, "Delete markers in one set. The checks model 1, unless a switch leaves a member out.") \
-  LIMIT(max_marker_bytes, 128 << 20, 1, 0, "Bytes of the delete markers in one set. The checks model it likewise.") \
+  LIMIT(max_markers, 500'000, 1, 6, "Delete markers in one set. The checks model a small value only if no switch leaves a member out.") \
+  LIMIT(max_marker_bytes, 128 << 20, 1, 0, "Bytes of the delete markers in one set. The checks model only 1 and the default.") \
   LIMIT(max_conflict_records, 10'000, 1, 8, "Conflict records that a node keeps per namespace.") \
   LIMIT(max_conflict_bytes, 16 << 20, 50, 600, "Bytes of these records.") \
   LIMIT(conflict_page_records, 100, 1, 4, "Maximum records in one page of conflicts or listed late writes.") \

@@ -131,17 +131,18 @@ void LateModel::OnWrite(const std::string& key, const Version& version, bool is_
   if (is_delete) deleted_[of_plain_write ? 1 : 0][key] = rank;
 }
 
-// With sets of one marker, only the latest expiry is remembered.
+// An expiry is forgotten with its set of markers.
 void LateModel::OnExpiredRowRemoved(const std::string& key, bool has_expiry_markers) {
   const auto last = last_puts_.find(key);
   if (last == last_puts_.end()) return;
   const Rank rank = last->second.rank;
   if (!has_expiry_markers) return AddMarker(key, rank);
-  if (!has_one_marker() || rank <= floor_) return;
-  const auto [former_key, former_rank] = std::exchange(last_expiry_, {key, rank});
-  const auto former = last_puts_.find(former_key);
-  if (former != last_puts_.end() && former != last && former->second.rank == former_rank)
-    forgotten_.insert(last_puts_.extract(former).key());
+  if (rank <= floor_) return;
+  for (const auto& [former_key, former_rank] : expiry_markers_.Add(key, rank, limits_)) {
+    const auto former = last_puts_.find(former_key);
+    if (former != last_puts_.end() && former->second.rank == former_rank)
+      forgotten_.insert(last_puts_.extract(former).key());
+  }
 }
 
 void LateModel::EndEntry() {
@@ -155,13 +156,19 @@ void LateModel::AddMarker(const std::string& key, const Rank& rank) {
 }
 
 void LateModel::KeepMarker(const std::string& key, const Rank& rank) {
-  if (!has_one_marker() || (key == last_marker_.first && rank <= last_marker_.second)) return;
-  floor_ = std::max(floor_, std::exchange(last_marker_, {key, rank}).second);
+  for (const auto& dropped : delete_markers_.Add(key, rank, limits_))
+    floor_ = std::max(floor_, dropped.second);
 }
 
-// Scenarios allow only sets of one marker, or of the default size, which no run fills.
-bool LateModel::has_one_marker() const {
-  return std::min(limits_.max_markers, limits_.max_marker_bytes) <= 1;
+// Scenarios allow only a limit of one byte, or the default, which no run reaches.
+LateModel::MarkerSets::Set LateModel::MarkerSets::Add(const std::string& key, const Rank& rank,
+                                                      const KvLimits& limits) {
+  const Set& holder = current.contains(key) ? current : old;
+  if (const auto found = holder.find(key); found != holder.end() && rank <= found->second)
+    return {};
+  current[key] = rank;
+  if (current.size() < limits.max_markers && limits.max_marker_bytes > 1) return {};
+  return std::exchange(old, std::exchange(current, {}));
 }
 
 void LateModel::OnRangeDeleted(const Version& version) {
@@ -179,7 +186,7 @@ void LateModel::Apply(const Context& context, std::string_view payload) {
   if (now_.is_open()) return;
   last_puts_.clear();
   deletes_.clear();
-  last_marker_ = last_expiry_ = {};
+  delete_markers_ = expiry_markers_ = {};
 }
 
 void LateModel::SetDebtors(Index index, std::uint32_t era, const NodeSet& nodes) {
@@ -315,8 +322,7 @@ void LateModel::Judge(const Context& context, const Version& made, const Eventua
   bool wins = false;
   if (!row && last.rank <= floor_) {
     const bool is_deleted_unseen = sets_only_ttl && last.is_delete && last.is_marked &&
-                                   last.stored > write.replaced &&
-                                   (!has_one_marker() || last_marker_.first == own.key);
+                                   last.stored > write.replaced && delete_markers_.Has(own.key);
     last = {};
     Rank dated = is_fallback ? Rank{write.replaced, made} : rank;
     if (!is_fallback && event.is_version7 &&

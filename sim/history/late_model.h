@@ -1,8 +1,9 @@
 // sim/history/late_model.h — what a namespace's log must do with late writes.
 //
-// Model: written from the contracts in engine/late/, whose codecs it shares. It has no delete markers, and no ranks in rows.
+// Model: written from the contracts in engine/late/, whose codecs it shares. It has no ranks in rows.
 //   Instead it remembers the last put and the highest delete of every key for as long as any era is open, whatever is collected.
-// Not modelled: the limits on the markers and on the bytes of the list, which no run reaches.
+//   It counts markers only to tell when they are dropped.
+// Not modelled: the bytes of the markers and of the list, and the markers of the tombstones that a strong era inherits.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -127,6 +128,15 @@ class LateModel {
     Version foreign = {};    // of another node's value, which it has only refreshed
     bool is_marked = false;  // a late delete that has left a marker
   };
+  struct MarkerSets {
+    using Set = std::map<std::string, Rank>;
+    // Returns the markers that are dropped to make space.
+    Set Add(const std::string& key, const Rank& rank, const KvLimits& limits);
+    bool Has(const std::string& key) const { return current.contains(key) || old.contains(key); }
+
+    Set current;
+    Set old;
+  };
   struct Record {
     Index listed;
     std::optional<Index> cleared;
@@ -150,7 +160,6 @@ class LateModel {
   bool HadSeen(const Version& made, const EventualWrite& write, const LastWrite& last) const;
   void AddMarker(const std::string& key, const Rank& rank);
   void KeepMarker(const std::string& key, const Rank& rank);
-  bool has_one_marker() const;
   void AddRecord(Index index, const Version& made, const KeyWrite& write);
 
   KvLimits limits_;
@@ -163,10 +172,10 @@ class LateModel {
   std::map<std::string, LastWrite> last_puts_;
   std::map<std::string, LastWrite> deletes_;
   std::map<std::string, std::vector<Touch>> touches_;
-  std::pair<std::string, Rank> last_expiry_;
+  MarkerSets expiry_markers_;
   std::set<std::string> forgotten_;
   Rank floor_;
-  std::pair<std::string, Rank> last_marker_;
+  MarkerSets delete_markers_;
   std::map<std::string, Rank>
       deleted_[2];     // by the current entry: without a submitter, and with one
   Version collected_;  // in the current eventual era

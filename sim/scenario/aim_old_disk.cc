@@ -154,7 +154,9 @@ void RestoreSeveral(AimedRunDraft& run, std::uint32_t count) {
 std::int64_t StartOldDisk(AimedRunDraft& run) {
   if (run.scenario.aim.plan.empty()) run.now_ns += run.Timeouts(1, 2);
   // With a small limit, no rollback is inside the fault model. The default would be made small.
-  if (!run.scenario.aim.is_over_budget) run.settings.Set("cluster.options.max_past_boots", 63);
+  for (const char* limit : {"max_past_boots", "max_sealed_ends", "max_fallback_cursors"}) {
+    if (!run.scenario.aim.is_over_budget) run.settings.Set(Cat("cluster.options.", limit), 63);
+  }
   const bool is_majority = run.scenario.aim.is_over_budget && run.dice.OneIn(3);
   if (!is_majority && run.mode == Mode::kStrong && run.dice.OneIn(6)) run.Switch(Mode::kEventual);
   run.Do(TransferAction{run.name(), run.dice.OneIn(4) ? run.subject : run.VoterAfter(run.subject)});

@@ -329,7 +329,7 @@ class ScenarioReader {
       return Complaint("budget.wiped", "is \"none\": process.wipe would never happen");
     if (!wipes && !none_wiped)
       return Complaint("budget.wiped", "has no effect without process.wipe");
-    for (const char* name : {"max_late_list_bytes", "max_markers", "max_marker_bytes"}) {
+    for (const char* name : {"max_late_list_bytes", "max_marker_bytes"}) {
       const std::string path = Cat("cluster.options.", name);
       const std::int64_t usual = Fields()[static_cast<std::size_t>(FindField(path))].high;
       const auto is_modelled = [usual](std::int64_t value) { return value == 1 || value == usual; };

@@ -103,8 +103,23 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
   work.change_members_rate = 0;
 }
 
+bool MayLeaveOutMembers(const RunConfig& config) {
+  const auto is_scheduled = [](const ScheduleEntry& entry) {
+    const auto* const operation = std::get_if<OperationAction>(&entry.action);
+    return operation != nullptr && !operation->switching.without.empty();
+  };
+  const auto is_aimed = [](const AimedStep& step) {
+    return std::ranges::contains(step.commands, "switch_without_member");
+  };
+  return (config.workload.switch_mode > 0 && config.workload.switch_without_parts > 0) ||
+         std::ranges::any_of(config.schedule, is_scheduled) ||
+         std::ranges::any_of(config.aim.plan, is_aimed);
+}
+
 // The highest value of such a field is its default.
 void DrawSmallLimits(const Variation& variation, RunConfig& config) {
+  KvLimits& kv = config.cluster.options.kv;
+  const std::size_t max_markers = kv.max_markers;
   for (const Field& field : Fields()) {
     if (field.small == 0) continue;
     const std::uint64_t site = NameKey(field.path);
@@ -113,7 +128,11 @@ void DrawSmallLimits(const Variation& variation, RunConfig& config) {
     if (Happens(config.cluster.small_limits_parts, bits) && target.get(config) == field.high)
       target.set(config, Sample({DistKind::kLog, field.low, field.low, field.small}, Mix(bits)));
   }
-  KvLimits& kv = config.cluster.options.kv;
+  if (MayLeaveOutMembers(config)) kv.max_markers = max_markers;  // see sim/history/late_model.h
+  // A majority must be able to seal a node's logs before the node has too many to write.
+  EraOptions& era = config.cluster.options.era;
+  era.max_own_logs = std::max<std::size_t>(era.max_own_logs, 3);
+  era.max_closed_logs = std::min(era.max_closed_logs, era.max_own_logs - 2);
   kv.max_namespaces = std::max(kv.max_namespaces, config.namespaces.size());
   const auto members = std::max<std::int64_t>(config.cluster.nodes - config.cluster.spares, 1);
   kv.max_members = std::max(kv.max_members, static_cast<std::size_t>(members));
@@ -178,9 +197,9 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   for (std::int64_t i = 1; i <= config.cluster.extra_namespaces; ++i) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
-  DrawSmallLimits(scenario.variation, config);
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
   config.aim = scenario.aim;
+  DrawSmallLimits(scenario.variation, config);
   if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);
   AddPrograms(scenario, config);
   config.zones = scenario.zones;

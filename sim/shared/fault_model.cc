@@ -14,6 +14,12 @@ namespace {
 // A node that restarts more often than it remembers boots, before it meets a peer, cannot notice its rollback.
 constexpr std::size_t kMinPastBootsForRollback = 32;
 
+// The cluster must also remember where the logs of a node's past boots end, or a copy's new entries would count as delivered.
+bool RemembersPastLogs(const Options& options) {
+  return std::min(options.era.max_sealed_ends, options.kv.max_fallback_cursors) >=
+         kMinPastBootsForRollback;
+}
+
 bool AreMinority(const NodeSet& nodes, const std::vector<NodeSet>& voter_sets) {
   return std::ranges::all_of(voter_sets, [&](const NodeSet& voters) {
     return HasMajority(voters, [&](NodeId voter) { return !Contains(nodes, voter); });
@@ -102,6 +108,7 @@ bool FaultModel::Allows(const Risk& risk) const {
         NodeSet others = Unprotected();
         Remove(others, rollback.node);
         return rollback.is_copy_usable && others.empty() &&
+               RemembersPastLogs(config_.cluster.options) &&
                (!rollback.needs_witnesses || IsNoticed(rollback, outlook));
       },
       [](const risk::LyingSync&) { return false; },

@@ -35,11 +35,7 @@ constexpr auto kExemptions = std::to_array<Exemption>({
     {"cluster.options.max_rebuild_gaps", "a small value can make a repair impossible"},
     {"cluster.options.max_recovery_row_bytes", "a small value can make a repair impossible"},
     {"cluster.options.max_recovery_search_bytes", "a small value can make a repair impossible"},
-    {"cluster.options.max_markers", "the checks model no small value for absentees"},
-    {"cluster.options.max_marker_bytes", "the checks model no small value for absentees"},
-    {"cluster.options.max_own_logs", "the checks model no small value"},
-    {"cluster.options.max_sealed_ends", "the checks model no forgotten writer"},
-    {"cluster.options.max_fallback_cursors", "the checks model no forgotten writer"},
+    {"cluster.options.max_marker_bytes", "the checks count markers, and max_markers is drawn"},
     {"budget.over_budget", "beyond the fault model; scenarios/beyond has it"},
     {"disk.lying_sync", "beyond the fault model; scenarios/beyond has it"},
     {"resolved", "a resolved scenario draws nothing"},
@@ -149,6 +145,24 @@ TEST(SwarmScenario, DrawsEveryActionOfASchedule) {
   for (const ActionSpec& action : ScheduleActions())
     EXPECT_NE(drawn.contains(action.name), IsOverBudget(action.prototype))
         << action.name << " is missing from swarm.json";
+}
+
+TEST(SwarmScenario, DrawsTheLimitsOfLogsAndMarkersSmallWhereTheyCanWork) {
+  const Scenario scenario = Swarm();
+  std::set<std::size_t> markers;
+  std::set<std::size_t> own_logs;
+  for (std::uint64_t seed = 0; seed < kSeeds; ++seed) {
+    const RunConfig config = Draw(scenario, seed);
+    const Options& options = config.cluster.options;
+    markers.insert(options.kv.max_markers);
+    own_logs.insert(options.era.max_own_logs);
+    EXPECT_GT(options.era.max_own_logs, options.era.max_closed_logs + 1);
+    if (config.workload.switch_mode > 0 && config.workload.switch_without_parts > 0) {
+      EXPECT_EQ(options.kv.max_markers, KvLimits().max_markers);
+    }
+  }
+  EXPECT_GT(markers.size(), 3u);
+  EXPECT_GT(own_logs.size(), 2u);
 }
 
 TEST(SwarmScenario, HasACrashWithEveryKindOfLoss) {
