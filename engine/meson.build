@@ -144,6 +144,7 @@ engine_batches = {
     'replica/digest_tally.cc',
     'replica/disk_monitor.cc',
     'replica/era_output.cc',
+    'replica/era_output_checks.cc',
     'replica/era_table.cc',
     'replica/expiry_driver.cc',
     'replica/group_set.cc',

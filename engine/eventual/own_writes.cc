@@ -106,6 +106,7 @@ void OwnWrites::StartQueued(EraContext& context, EraCore& core) {
     const Duration ahead{core.clock.IssuesFrom(context.options.clock).ns - context.date.ns};
     const Duration wait = std::max(ahead, unverified);
     if (is_ready && wait <= Duration()) {
+      INVARIANT(core.logs.have().Covers(write.seen));
       Prepare(context, core.clock, write);
       return true;
     }

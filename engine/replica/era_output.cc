@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/eventual/token.h"
+#include "engine/replica/era_output_checks.h"
 #include "engine/rows/overlay.h"
 
 namespace quorate {
@@ -165,6 +166,7 @@ void CountEraDrops(ReplicaContext& context, const EraOut& out) {
 
 void EmitEraOutput(ReplicaContext& context, EraSlot& slot, EraOut& out) {
   Raft& raft = context.groups.at(slot.group);
+  AssertEraOutput(context.step, raft, slot, out);
   EmitEraWrites(context.step, raft, slot, out);
   EmitEraReads(context, slot, out);
   EmitEraMessages(context.step, raft, slot, out);

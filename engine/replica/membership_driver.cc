@@ -12,9 +12,28 @@
 namespace quorate {
 namespace {
 
+bool MayHaveWritten(const Catalogue& catalogue, NodeId node) {
+  return std::ranges::any_of(catalogue.origins(),
+                             [node](const auto& origin) { return origin.second.node == node; });
+}
+
+// A removed member delivers no more late writes.
+void AssertOwesNothing(const ReplicaContext& context, const Raft& raft, NodeId node) {
+  if (!MayHaveWritten(context.catalogue, node) || context.catalogue.IsLost(node) ||
+      Removal::IsFinal(context, node))
+    return;
+  INVARIANT(raft.applied() >= raft.leadership()->barrier);
+  INVARIANT(raft.applied() >= raft.leadership()->late_entry);
+  INVARIANT(!Contains(raft.late().Debtors(), node));
+  INVARIANT(!raft.late().AllowsFallbackOn(node));
+}
+
 // A refused proposal is counted, and the next heartbeat tries again.
-void ProposeMembers(StepContext& step, Raft& raft, const ChangeConfiguration& change) {
-  raft.ProposeConfiguration(step, change, Raft::Replicas::kAreReady).IgnoreError();
+void ProposeMembers(ReplicaContext& context, Raft& raft, const ChangeConfiguration& change) {
+  for (const MemberChange& one : change.changes) {
+    if (one.kind == ChangeKind::kRemove) AssertOwesNothing(context, raft, one.node);
+  }
+  raft.ProposeConfiguration(context.step, change, Raft::Replicas::kAreReady).IgnoreError();
 }
 
 // If the members stay the same, a change without effect records that the group has followed the catalogue.
@@ -67,9 +86,7 @@ bool IsPermanentlyLost(const ReplicaContext& context, const Raft& raft, NodeId n
   const Catalogue& catalogue = context.catalogue;
   // A node that the catalogue has never listed has no origin, so it has no writes to hand over, and it cannot be declared lost.
   // Nor can one that is already removed.
-  const bool may_have_written =
-      std::any_of(catalogue.origins().begin(), catalogue.origins().end(),
-                  [node](const auto& origin) { return origin.second.node == node; });
+  const bool may_have_written = MayHaveWritten(catalogue, node);
   return (!may_have_written || catalogue.IsLost(node) || Removal::IsFinal(context, node)) &&
          IsSilentOrStalled(context, raft, node);
 }
@@ -221,13 +238,13 @@ void MembershipDriver::DriveGroup(ReplicaContext& context, const EraTable& eras,
     if (raft.group() == kSystemGroup && raft.applied() != raft.log().last().index) return;
     change.changes.push_back({ChangeKind::kAddLearner, node});
   }
-  if (!change.changes.empty()) return ProposeMembers(context.step, raft, change);
+  if (!change.changes.empty()) return ProposeMembers(context, raft, change);
   if (!HasHeardWantedMajority(context)) return;
   if (raft.mode().mode != Mode::kEventual) {
     ChangeStrong(context, raft, std::move(change));
   } else if (PlanEventualStep(context, raft, change) &&
              ReplicasAreReady(context, eras, raft, VotersAfter(now, change))) {
-    ProposeMembers(context.step, raft, change);
+    ProposeMembers(context, raft, change);
   }
 }
 
@@ -274,7 +291,7 @@ void MembershipDriver::ChangeStrong(ReplicaContext& context, Raft& raft,
   AddNoOpChange(now, change);
   // A single step relies on the majorities of both sets sharing a voter, which may since have been restored from an old disk.
   if (VotersAfter(now, change) != now.incoming) change.transition = Transition::kJointImplicit;
-  if (!change.changes.empty()) ProposeMembers(context.step, raft, change);
+  if (!change.changes.empty()) ProposeMembers(context, raft, change);
 }
 
 bool MembershipDriver::ReplicasAreReady(const ReplicaContext& context, const EraTable& eras,

@@ -8,6 +8,7 @@
 #include "engine/eventual/era_members.h"
 #include "engine/eventual/switch_progress.h"
 #include "engine/mode/switch.h"
+#include "engine/raft/quorum.h"
 #include "engine/replica/absence.h"
 
 namespace quorate {
@@ -167,6 +168,14 @@ void AddMembersAndDebts(const ReplicaView& view, Now now, const Raft& raft,
   }
 }
 
+// Each quorum write is on a participant, and only a participant knows what the cut must contain.
+void AssertParticipantsDecide(const Raft& raft) {
+  NodeSet participants = raft.configuration().Members();
+  for (const NodeId node : raft.mode().absent) Remove(participants, node);
+  INVARIANT(!Contains(raft.mode().absent, raft.self()));
+  INVARIANT(HasMajorityIn(ConfigurationOf(raft.configuration().incoming), participants));
+}
+
 Duration PhaseTimeout(const Options& options, Phase phase) {
   return phase == Phase::kPredrain ? options.era.predrain_most : options.era.fenced_most;
 }
@@ -251,6 +260,7 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
 
   SwitchPlan next = PlanSwitchStep(context.view(), context.step.now, raft, slot->era);
   bool due = next.blockers.empty();
+  if (next.blockers.empty()) AssertParticipantsDecide(raft);
   if (!due) {
     const SwitchBlocker blocker = next.blockers.front();
     const bool away = blocker.why == GivenUp::kMemberAway;

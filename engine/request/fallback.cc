@@ -43,6 +43,23 @@ bool HasUndecidedFallback(const LateLogs& late, const Raft& raft) {
   });
 }
 
+// The cluster expects late writes only from these nodes, and clients must see the node's earlier ones.
+void AssertMayServeInFallback(const ReplicaView& view, const Raft& raft, const FallbackLog& log) {
+  INVARIANT(!raft.replays());
+  INVARIANT(!view.groups.at(kSystemGroup).replays());
+  INVARIANT(raft.mode().mode == Mode::kStrong);
+  INVARIANT(raft.late().AllowsFallbackOn(view.self()));
+  INVARIANT(!raft.late().IsFull(view.options.kv));
+  INVARIANT(Contains(raft.configuration().incoming, view.self()));
+  for (const LateLogId& id : view.late.IdsOf(raft.group())) {
+    const LateLog& late = view.late.logs().at(id);
+    if (late.pending() == 0) continue;
+    const OriginAt last{id.origin, late.log.last().seq};
+    INVARIANT(id.era == raft.mode().era);
+    INVARIANT(log.overlay().last() >= last);
+  }
+}
+
 }  // namespace
 
 bool LacksLateWrites(const Raft& raft, const Catalogue& catalogue, const Token& token) {
@@ -165,6 +182,7 @@ void Fallback::Update(ReplicaContext& context, GroupId id) {
       HearsLeader(context.view(), *raft, now) ? kNever : std::min(group.leaderless_since, now);
   FallbackPhase phase = FallbackPhase::kOff;
   if (ShouldBeActive(context, *raft, group)) {
+    AssertMayServeInFallback(context.view(), *raft, group.log);
     phase = FallbackPhase::kActive;
   } else if (has_undecided) {
     phase =
