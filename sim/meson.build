@@ -115,6 +115,7 @@ sim_batches = {
     'check/standings.cc',
     'check/standstill.cc',
     'check/steps/collection_rules.cc',
+    'check/steps/drain_rules.cc',
     'check/steps/eventual_rules.cc',
     'check/steps/seal_rules.cc',
     'check/steps/leadership_rules.cc',

@@ -530,15 +530,20 @@ constexpr CheckRow kCheckRows[] = {
      "a node acted on a mode, or compacted entries, before that was durable"},
     {Check::kCollectionRules, "STEP-5",
      "a collection or a release names every entry that it depends on, refreshes included, and is "
-     "applied only once they are merged. Unknown entries of a restored node are left out",
+     "applied only once they are merged, also for the second time. At a collection all members' "
+     "disks hold those entries, and the same of each closed log. Unknown entries of a restored "
+     "node are left out",
      "a garbage collection ignored entries that it depends on"},
     {Check::kEventualRules, "STEP-6",
      "an eventual replica's clock is past all its entries, its reads and refresh floors never go "
-     "back, and a quorum read rests on reports that were requested after it arrived",
+     "back, also across a restart, and a quorum read rests on reports that were requested after it "
+     "arrived. It counts only on entries that a peer's disk holds, and keeps its limits",
      "an eventual replica's clock or reads went back, or a quorum read used old reports"},
     {Check::kSealRules, "STEP-7",
      "a boot writes only to its own log, only superseded logs are "
-     "sealed, only covered entries are compacted, and only a restore has all logs merged again",
+     "sealed, and only once all members hold them unless too many wait; no log is forgotten of "
+     "which a member holds more; only covered entries are compacted, and only a restore has all "
+     "logs merged again",
      "a node broke a rule for writing, sealing or compacting origin logs"},
     {Check::kRepairRules, "STEP-8",
      "replies to a repair are true, a node gives up an entry only on the replies of enough "
@@ -549,6 +554,10 @@ constexpr CheckRow kCheckRows[] = {
      "names, no write that may be in a log is refused, and each "
      "request ends by its deadline",
      "a node wrongly refused or delayed a request"},
+    {Check::kDrainRules, "STEP-10",
+     "a node settles a debt only once it holds no entry of that era and no restart can return it "
+     "there; a member's debts are not cancelled; an eventual era has no fallback",
+     "a debt of late writes ended too early"},
 
     // ## Liveness
     {Check::kLeaderInTime, "LIVE-1",

@@ -178,6 +178,7 @@ enum class Check : std::uint8_t {
   kSealRules,
   kRepairRules,
   kRefusalRules,
+  kDrainRules,
   kDigestOfContent,
   kLogMakesState,
   kNothingLeft,

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/kv/expire.h"
+#include "engine/late/entry.h"
 #include "sim/check/eras/checkers.h"
 #include "sim/check/steps/step_checks.h"
 #include "tests/engine/replica_fixture.h"
@@ -145,6 +146,46 @@ TEST(StepRules, ARefreshMustHaveSeenWhatAnEarlierReportHeld) {
   EXPECT_EQ(report(std::nullopt), "");
   EXPECT_EQ(report(have), "");
   EXPECT_EQ(report(VersionVector()), "STEP-6");
+}
+
+TEST(StepRules, AMessageKeepsToItsLimitOfEntries) {
+  Checked c(InMode(Mode::kEventual));
+  EraEntries message{kPeersOrigin, {}, {}};
+  message.entries.resize(c.node.replica().options().era.max_entries);
+  EXPECT_EQ(c.PretendToSend(EraGossip{0, message}), "");
+  message.entries.emplace_back();
+  EXPECT_EQ(c.PretendToSend(EraGossip{0, message}), "STEP-6");
+}
+
+Forward Proposing(const LateEntry& entry) {
+  Forward forward{.term = Term(1), .requests = {}};
+  forward.requests.push_back(
+      {.id = RequestId(1), .kind = EntryKind::kLate, .payload = Payload(EncodeLateEntry(entry))});
+  return forward;
+}
+
+TEST(StepRules, ADebtIsSettledOnlyOnceARestartWouldReplayIt) {
+  Checked c(InMode(Mode::kStrong));
+  const NodeId self = c.node.replica().self();
+  EXPECT_EQ(c.PretendToSend(Proposing(SettleDebt{0, self, Index()})), "");
+  EXPECT_EQ(c.PretendToSend(Proposing(SettleDebt{0, self, Index(5)})), "STEP-10");
+}
+
+TEST(StepRules, ADebtIsSettledOnlyOnceItsEntriesAreDeleted) {
+  Checked c(InMode(Mode::kStrong));
+  const Forward settle = Proposing(SettleDebt{0, c.node.replica().self(), Index()});
+  const AppendOrigin append{kGroup, 0, kPeersOrigin, OriginSeq(1), {{Stamp(1), {}}}};
+  EXPECT_EQ(c.PretendToWrite(Wakeup{}, append), "");
+  EXPECT_EQ(c.PretendToWrite(Wakeup{}, DeleteOrigin{kGroup, 0, kPeersOrigin}), "");
+  EXPECT_EQ(c.PretendToSend(settle), "");
+  EXPECT_EQ(c.PretendToWrite(Wakeup{}, append), "");
+  EXPECT_EQ(c.PretendToSend(settle), "STEP-10");
+}
+
+TEST(StepRules, TheDebtsOfAMemberAreNotCancelled) {
+  Checked c(InMode(Mode::kStrong));
+  EXPECT_EQ(c.PretendToSend(Proposing(CancelDebts{NodeId(9)})), "");
+  EXPECT_EQ(c.PretendToSend(Proposing(CancelDebts{NodeId(3)})), "STEP-10");
 }
 
 TEST(StepRules, NoLogMayFork) {

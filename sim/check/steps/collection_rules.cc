@@ -5,6 +5,29 @@ namespace {
 
 constexpr StepRule<Check::kCollectionRules> kCollectionRule;
 
+// No write up to the horizon may still be on its way, neither to this member nor from it.
+void CheckDiskAtCollection(const GroupStep& step, NodeId member, const Collect& collect,
+                           const VersionVector& needs) {
+  const OriginDisk* const disk = step.eras.disks.Find(member);
+  const EraId id = step.era_id();
+  for (const OriginAt& last : needs.origins())
+    kCollectionRule(step,
+                    last.seq <= step.era->logs().have().SealedEndOf(last.origin).seq ||
+                        (disk != nullptr && disk->HoldsOrLost(id, last)),
+                    "collects while n", member, " lacks origin ", last.origin, " up to ", last.seq);
+  if (disk == nullptr || !disk->durable.contains(id)) return;
+  for (const OriginAt& last : disk->durable.at(id).origins()) {
+    // The leader may not have heard of a later boot yet.
+    const auto may_write = [&](WriterId named) {
+      return named.origin == last.origin.origin && named <= last.origin;
+    };
+    kCollectionRule(step,
+                    needs.Holds(last) || std::ranges::any_of(collect.named, may_write) ||
+                        step.eras.history.HasRestore(id),
+                    "collects while n", member, " holds more of the closed log ", last.origin);
+  }
+}
+
 void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedger& ledger) {
   const Raft& raft = step.raft;
   kCollectionRule(step, raft.configuration_index() <= raft.applied(),
@@ -17,7 +40,8 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
   };
   VersionVector older;
   for (const auto& [origin, stamps] : ledger.stamps) {
-    if (may_be_unknown(origin)) continue;
+    const bool is_forgotten = step.era->logs().have().SealedEndOf(origin) == LogEnds::kForgotten;
+    if (may_be_unknown(origin) || is_forgotten) continue;
     const auto count = std::ranges::upper_bound(stamps, collect.upto) - stamps.begin();
     older.Raise(origin, std::min(OriginSeq(static_cast<std::uint64_t>(count)),
                                  step.era->logs().have().Of(origin)));
@@ -26,6 +50,7 @@ void CheckCollect(const GroupStep& step, const Collect& collect, CollectionLedge
                   " without naming all entries up to there");
   for (const NodeId member : raft.configuration().Members()) {
     if (member == raft.self()) continue;
+    CheckDiskAtCollection(step, member, collect, needs);
     kCollectionRule(step, ledger.epochs[member] >= raft.configuration().epoch, "collects while n",
                     member, " may take entries from a former member");
     kCollectionRule(step, ledger.floors[member].Covers(older), "collects while n", member,
@@ -64,6 +89,9 @@ void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVecto
           apply.entries.size() == 1 &&
               (collect.era != step.era->era() || step.era->logs().merged().Covers(collect.needs)),
           "applies a collection before it has merged what that names");
+      kCollectionRule(step,
+                      collect.era != step.era->era() || step.era->state().coverage().redo.empty(),
+                      "applies a collection during a second merge");
     } else if (entry.kind == EntryKind::kRelease) {
       const Release release = DecodeRelease(entry.payload.bytes()).value_or(Release());
       if (release.era != step.era->era() || step.raft.replays() ||
@@ -71,6 +99,8 @@ void CheckCleanupIsReady(const GroupStep& step, const Apply& apply, VersionVecto
         continue;
       kCollectionRule(step, step.era->logs().merged().Covers(release.upto),
                       "applies a release before it has merged what that names");
+      kCollectionRule(step, step.era->state().coverage().redo.empty(),
+                      "applies a release during a second merge");
       released.Join(release.upto);
     }
   }

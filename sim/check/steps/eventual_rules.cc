@@ -23,23 +23,28 @@ void CheckEventualWrites(const GroupStep& step) {
   const Era& era = *step.era;
   const Raft& raft = step.raft;
   const bool is_fenced = raft.mode().phase > quorate::Phase::kPredrain;
+  const auto is_voter = [&] {
+    const Index applied = std::max(raft.applied(), raft.log().start().entry.index);
+    return raft.ConfigurationAt(applied).configuration.IsVoter(raft.self());
+  };
   for (const auto& [origin, log] : era.logs().all())
     kEventualRule(step, is_fenced || era.clock().last() >= log.last().stamp,
                   "has a clock that is behind its entries of origin ", origin);
   step.Emitted<Prepare>([&](const Prepare&) {
     kEventualRule(step, !is_fenced && !era.state().has_diverged(),
                   "accepts a write while it is fenced or has diverged");
-    const Index applied = std::max(raft.applied(), raft.log().start().entry.index);
-    kEventualRule(step, raft.ConfigurationAt(applied).configuration.IsVoter(raft.self()),
-                  "accepts a write without being a voter");
+    kEventualRule(step, is_voter(), "accepts a write without being a voter");
     kEventualRule(step, !step.replica.group(kSystemGroup)->replays(),
                   "accepts a write before it knows its current origin");
   });
   step.Recorded<AppendOrigin>([&](const AppendOrigin& append) {
     if (append.era == era.era() && append.origin == era.logs().own() &&
-        std::holds_alternative<Wakeup>(step.input))
+        std::holds_alternative<Wakeup>(step.input)) {
       kEventualRule(step, !is_fenced && step.replica.clock().verified(),
                     "makes a promise while it is fenced or has no cluster time");
+      kEventualRule(step, is_voter() && era.state().MayServe(),
+                    "makes a promise although it may not write");
+    }
   });
   step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {
     if (report.fence != Index())
@@ -51,7 +56,48 @@ void CheckEventualWrites(const GroupStep& step) {
   });
 }
 
+// A peer that sends entries need not hold the earlier ones.
+void CheckPeerHoldsWhatIsCounted(const GroupStep& step, const EraEntries& entries) {
+  const PeerReport* const peer = step.era->reports().Find(step.traffic.from);
+  const OriginDisk* const disk = step.eras.disks.Find(step.traffic.from);
+  const EraId id = step.era_id();
+  if (peer == nullptr || disk == nullptr || disk->is_wiped ||
+      disk->held_when_dropped.contains(id) || !step.eras.history.IsTracked(id))
+    return;
+  const OriginAt last{entries.origin, peer->have.Of(entries.origin)};
+  kEventualRule(step,
+                disk->HoldsUpTo(id, last.origin) >= last.seq || disk->HasForgotten(id, last) ||
+                    peer->have.SealedEndOf(last.origin).seq >= last.seq,
+                "counts on n", peer->node, " for origin ", last.origin, " up to ", last.seq,
+                ", but that disk has less");
+}
+
+// The last entry may take a batch beyond its size in bytes.
+bool IsWithinLimits(const std::vector<OriginEntry>& entries, const EraOptions& limits) {
+  std::size_t bytes = 0;
+  for (std::size_t i = 0; i + 1 < entries.size(); ++i) bytes += entries[i].payload.size();
+  return entries.size() <= limits.max_entries && bytes <= limits.max_bytes;
+}
+
+void CheckEventualLimits(const GroupStep& step) {
+  const EraOptions& limits = step.options().era;
+  kEventualRule(step, step.era->pending() <= limits.max_pending, "has too many pending requests");
+  step.SentInEra<EraEntries>([&](const Send&, const EraEntries& message) {
+    kEventualRule(step, IsWithinLimits(message.entries, limits), "sends too many entries at once");
+  });
+  step.Emitted<MergeEntries>([&](const MergeEntries& merge) {
+    kEventualRule(step, IsWithinLimits(merge.entries, limits), "merges too many entries at once");
+  });
+}
+
 }  // namespace
+
+void EventualRules::OnRecovered(const RecoveredGroup& group) {
+  shown_.era = group.mode.era;
+  for (const RecoveredOrigin& log : group.origins) {
+    if (log.era == shown_.era) shown_.seen.Raise(log.origin, log.last.seq);
+  }
+}
 
 void EventualRules::OnStep(const GroupStep& step) {
   TrackMembers(step);
@@ -61,7 +107,10 @@ void EventualRules::OnStep(const GroupStep& step) {
   if (step.era == nullptr) return;
   CheckClockIsPastSeals(step);
   CheckEventualWrites(step);
+  CheckEventualLimits(step);
   CheckRefreshFloor(step);
+  step.ReceivedInEra<EraEntries>(
+      [&](const EraEntries& entries) { CheckPeerHoldsWhatIsCounted(step, entries); });
   for (const auto& [open, reply] : step.traffic.replies) {
     const RequestKind kind = open->request.kind;
     Token token;
@@ -108,6 +157,8 @@ void EventualRules::CheckQuorumWrite(const GroupStep& step) const {
   };
   kEventualRule(step, IsTrueOfMost(members_.incoming, counts),
                 "acknowledges a quorum write with voters that have moved on to other members");
+  kEventualRule(step, members_.incoming.size() == 1 || !step.raft.recovery().may_have_forgotten(),
+                "acknowledges a quorum write by the voters of an old disk");
 }
 
 void EventualRules::TrackRounds(const GroupStep& step) {
@@ -118,7 +169,8 @@ void EventualRules::TrackRounds(const GroupStep& step) {
     request->members_epoch = members_.epoch;
   }
   step.Received<EraGossip>([&](const EraGossip& gossip) {
-    if (const auto* const ask = std::get_if<EraAsk>(&gossip.message))
+    const auto* const ask = std::get_if<EraAsk>(&gossip.message);
+    if (ask != nullptr && !step.raft.recovery().may_have_forgotten())
       asked_by_[from] = std::max(asked_by_[from], Round(gossip.era, ask->round));
   });
   step.ReceivedInEra<EraHave>([&](const EraHave& report) {
@@ -131,7 +183,8 @@ void EventualRules::TrackRounds(const GroupStep& step) {
   step.SentInEra<EraHave>([&](const Send& send, const EraHave& report) {
     if (report.round == 0) return;
     kEventualRule(step, Round(era, report.round) <= asked_by_[send.to], "answers round ",
-                  report.round, " of n", send.to, ", which was not requested over this link");
+                  report.round, " of n", send.to,
+                  ", which it was not asked over this link, or only during a recovery");
     kEventualRule(step, !step.raft.replays() || !step.before.replays,
                   "answers a quorum read before it knows its mode");
   });

@@ -8,6 +8,7 @@ namespace quorate::sim {
 
 class EventualRules {
  public:
+  void OnRecovered(const RecoveredGroup& group);
   void OnLinkUp(NodeId peer) {
     asked_by_.erase(peer);
     epochs_.erase(peer);
@@ -31,7 +32,8 @@ class EventualRules {
   // The least that a peer has reported in reply to each round.
   std::map<NodeId, std::map<Round, VersionVector>> replies_;
   VersionVector refresh_floor_;  // that all refreshes have seen, by the last report
-  Token shown_;                  // by the last read of this state or of those that it has replaced
+  // By the last read of this state or of those that it has replaced. At first: what it may have shown before the boot.
+  Token shown_;
 };
 
 }  // namespace quorate::sim

@@ -26,6 +26,16 @@ void CheckSwitchStep(const GroupStep& step, const SwitchStep& logged) {
                     step.era->logs().durable() == step.era->logs().have() &&
                     logged.upto.Covers(step.era->logs().have()),
                 "makes a cut before its own fence and entries are durable and in it");
+  for (const OriginAt& last : logged.upto.origins()) {
+    const auto can_supply = [&](NodeId member) {
+      return !Contains(step.raft.mode().absent, member) &&
+             step.eras.disks.HoldsOrLost(member, step.era_id(), last);
+    };
+    kProposalRule(step,
+                  !step.eras.history.IsTracked(step.era_id()) ||
+                      std::ranges::any_of(step.raft.configuration().Members(), can_supply),
+                  "makes a cut with entries of origin ", last.origin, " that no participant holds");
+  }
   if (logged.kind != StepKind::kComplete) return;
   kProposalRule(step, step.era->forks().empty() && step.era->logs().merged() == logged.upto,
                 "ends an era without having merged exactly the cut");

@@ -81,6 +81,8 @@ void RestartRules::CheckCompaction(const GroupStep& step) const {
         step,
         is_flushed && flush_.era == drop.era && flush_.merged.Holds({drop.origin, drop.upto.seq}),
         "compacts origin ", drop.origin, " up to ", drop.upto.seq, ", which no flush has covered");
+    kRestartRule(step, !raft.incoming() || raft.incoming()->phase <= InstallPhase::kWaiting,
+                 "compacts origin ", drop.origin, " while it installs a snapshot that may need it");
   });
   step.Recorded<DeleteOrigin>([&](const DeleteOrigin& deletion) {
     if (!step.eras.history.IsKnown({deletion.group, deletion.era})) return;

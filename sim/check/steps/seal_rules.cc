@@ -6,16 +6,49 @@ namespace {
 constexpr StepRule<Check::kSealRules> kSealRule;
 constexpr StepRule<Check::kNoFork> kNoForkRule;
 
+std::size_t CountLaterLogs(const VersionVector& logs, WriterId writer) {
+  return static_cast<std::size_t>(std::ranges::count_if(logs.origins(), [&](const OriginAt& at) {
+    return at.origin.origin == writer.origin && at.origin > writer;
+  }));
+}
+
+// A member that lacks a sealed log needs a snapshot.
+void CheckAllMembersHold(const GroupStep& step, const OriginEnd& end) {
+  const VersionVector& have = step.era->logs().have();
+  const auto is_closed = [&](const OriginAt& at) { return CountLaterLogs(have, at.origin) > 0; };
+  if (have.SealedEndOf(end.origin) == end.place ||
+      std::cmp_greater(std::ranges::count_if(have.origins(), is_closed),
+                       step.options().era.max_closed_logs))
+    return;
+  for (const NodeId member : step.raft.configuration().Members())
+    kSealRule(step, step.eras.disks.HoldsOrLost(member, step.era_id(), {end.origin, end.place.seq}),
+              "seals origin ", end.origin, ", which n", member, " lacks, although few logs wait");
+}
+
+// All entries of a forgotten log count as delivered.
+void CheckForgottenLogs(const GroupStep& step, const Release& release) {
+  VersionVector sealed = step.eras.history.SealedAt(step.era_id(), step.raft.applied());
+  sealed.Join(release.upto);
+  for (const NodeId member : step.raft.configuration().Members()) {
+    kSealRule(step, member == step.raft.self() || step.replica.IsLinkedWith(member),
+              "forgets logs while n", member, " is unreachable");
+    const OriginDisk* const disk = step.eras.disks.Find(member);
+    if (disk == nullptr || !disk->durable.contains(step.era_id())) continue;
+    for (const OriginAt& last : disk->durable.at(step.era_id()).origins())
+      kSealRule(step, sealed.Holds(last) || CountLaterLogs(sealed, last.origin) < release.kept_ends,
+                "forgets origin ", last.origin, ", of which n", member, " holds more");
+  }
+}
+
 void CheckSeals(const GroupStep& step, const Release& release) {
   const VersionVector& have = step.era->logs().have();
+  if (release.kept_ends > 0) CheckForgottenLogs(step, release);
   for (const OriginEnd& end : release.seals) {
     kSealRule(step, release.upto.Holds({end.origin, end.place.seq}), "seals more of origin ",
               end.origin, " than it releases");
-    const auto supersedes = [&](const OriginAt& at) {
-      return at.origin.origin == end.origin.origin && at.origin > end.origin;
-    };
-    kSealRule(step, std::ranges::any_of(have.origins(), supersedes),
-              "seals the latest log of origin ", end.origin);
+    kSealRule(step, CountLaterLogs(have, end.origin) > 0, "seals the latest log of origin ",
+              end.origin);
+    CheckAllMembersHold(step, end);
   }
 }
 
@@ -39,11 +72,22 @@ void CheckSealRules(const GroupStep& step) {
   });
   step.Emitted<Prepare>([&](const Prepare&) {
     kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");
+    const WriterId own = era.logs().own();
+    const auto is_earlier = [&](const OriginAt& at) {
+      return at.origin.origin == own.origin && at.origin != own;
+    };
+    // A restored node learns of further logs after it has begun its own.
+    kSealRule(step,
+              step.eras.history.HasRestore(step.era_id()) ||
+                  std::cmp_less(std::ranges::count_if(era.logs().have().origins(), is_earlier),
+                                step.options().era.max_own_logs),
+              "begins a log although too many of its own are unsealed");
   });
-  step.Proposed([&](Index, const Entry& entry) {
-    const std::string_view bytes = entry.payload.bytes();
-    if (entry.kind == EntryKind::kRelease)
-      CheckSeals(step, DecodeRelease(bytes).value_or(Release()));
+  step.Proposed([&](Index index, const Entry& entry) {
+    if (entry.kind != EntryKind::kRelease) return;
+    kSealRule(step, Next(step.raft.applied()) >= index,
+              "releases entries before it has applied its whole log");
+    CheckSeals(step, DecodeRelease(entry.payload.bytes()).value_or(Release()));
   });
 }
 

@@ -3,6 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "sim/check/group_view.h"
 #include "sim/check/steps/collection_rules.h"
+#include "sim/check/steps/drain_rules.h"
 #include "sim/check/steps/eventual_rules.h"
 #include "sim/check/steps/leadership_rules.h"
 #include "sim/check/steps/proposal_rules.h"
@@ -26,6 +27,7 @@ struct ReplicaRules {
   RestartRules restarts = {};
   CollectionRules collection = {};
   EventualRules eventual = {};
+  DrainRules drain = {};
   RepairRules repairs = {};
 };
 
@@ -192,8 +194,12 @@ void StepChecks::OnBoot(const Recovered& recovered) {
   state_->processes.erase(node);
   StepSplitter& process =
       state_->processes.emplace(node, StepSplitter{state_->verdicts, node}).first->second;
-  for (const RecoveredGroup& group : recovered.groups)
-    process.RulesOf(group.group).restarts.OnRecovered(group);
+  for (const RecoveredGroup& group : recovered.groups) {
+    ReplicaRules& rules = process.RulesOf(group.group);
+    rules.restarts.OnRecovered(group);
+    rules.eventual.OnRecovered(group);
+    rules.drain.OnRecovered(group);
+  }
 }
 
 void StepChecks::OnStep(const Replica& replica, const Input& input, const Effects& effects,
@@ -225,6 +231,7 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
     rules->collection.OnStep(step, state_->ledgers);
     rules->eventual.OnStep(step);
     CheckSealRules(step);
+    rules->drain.OnStep(step);
     rules->repairs.OnStep(step);
     CheckRefusals(step);
   }

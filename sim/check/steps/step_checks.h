@@ -2,7 +2,7 @@
 //
 // Model: a step is split by group (group_step.h). Each subject has a small class that remembers what one replica has received and
 //   emitted in its current boot. The rules also read the replica's public state, so they add to the checks of ghost state and replace none.
-// Reported ids: STEP-1 to STEP-9. Cost: O(the step's input and effects).
+// Reported ids: STEP-1 to STEP-10. Cost: O(the step's input and effects).
 #pragma once
 #include <memory>
 
