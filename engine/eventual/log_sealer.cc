@@ -34,7 +34,7 @@ bool HoldsAllOfPeers(const EraCore& core) {
 
 WriterList SealedOnlyHere(const VersionVector& own, const VersionVector& reported) {
   WriterList writers;
-  if (own.seal() == Index() || own.seal() != reported.seal()) return writers;
+  if (own.seal() != reported.seal()) return writers;
   for (const OriginAt& at : reported.origins()) {
     if (at.seq == own.SealedEndOf(at.origin).seq && at.seq == own.Of(at.origin))
       writers.push_back(at.origin);

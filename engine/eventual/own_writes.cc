@@ -37,7 +37,7 @@ class OwnLogCopies {
       if (!Contains(context.voters, peer.node)) continue;
       voters_.push_back(members_.back());
       // A peer that does not know its writer yet cannot mark its report.
-      const bool is_unmarked = core.logs.own().boot != BootId() && peer.last.writer == WriterId();
+      const bool is_unmarked = peer.last.writer == WriterId();
       quorum_.push_back(peer.last.is_provisional || is_unmarked ? OriginSeq() : members_.back());
     }
     std::sort(members_.begin(), members_.end(), std::greater<>());
