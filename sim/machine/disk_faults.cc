@@ -129,6 +129,7 @@ void DiskFaults::TakeImage(const Replica* replica) {
                          !disk_.has_lied() && shared_.invariants.diverged().empty() &&
                          std::ranges::none_of(shared_.members.groups(), is_spoiled),
             .needs_repair = needs_repair,
+            .is_recovering = Is(Hurt::kRecovering),
             .marks = marks_,
             .bad_log_keys = std::move(bad_log_keys),
             .bad_map_keys = std::move(bad_map_keys)};
@@ -185,8 +186,9 @@ bool DiskFaults::RestoreWholeDisk(RestoreKind kind) {
   return true;
 }
 
+// A state from before a recovery never stands beside a Raft log that records its end.
 void DiskFaults::RestoreOnlyOrigins() {
-  if (!MayRestore() || image_->needs_repair) return;
+  if (!MayRestore() || image_->needs_repair || image_->is_recovering) return;
   const risk::Rollback rollback = RiskOfRollback();
   if (!rollback.is_copy_usable || !shared_.fault_model.Admit(rollback)) return;
   StoreImages disk{disk_.log.rows(), disk_.map.rows()};

@@ -36,6 +36,7 @@ struct DiskImage {
   // No fault had changed `stores`, or kept a sync from reaching them.
   bool is_intact = false;
   bool needs_repair = false;
+  bool is_recovering = false;  // from an earlier restore
   DiskMarks marks;
   // The rows that repairable damage had made unreadable. `stores` has their former bytes.
   std::vector<std::string> bad_log_keys;
