@@ -68,16 +68,17 @@ class Majority(FirstBoot):
 
 class Kills(FirstBoot):
     def kill_when(self, has_happened):
-        """Each node is killed by itself, so the others get further."""
+        """Each node is killed by itself, so the others get further. They may not, if one of them is recovering."""
         cluster = self.cluster
         for node in cluster.ids:
             cluster.launch(NODE, node)
         until = time.monotonic() + 60
-        while len(cluster.processes) > len(cluster.ids) // 2:
-            self.assertLess(time.monotonic(), until, 'the moment has not come')
+        while len(cluster.processes) > len(cluster.ids) // 2 and time.monotonic() < until:
             if nodes := list(filter(has_happened, cluster.processes)):
                 cluster.kill(*nodes)
+                until = time.monotonic() + 10
             time.sleep(0.001)
+        self.assertLess(len(cluster.processes), len(cluster.ids), 'the moment has not come')
         cluster.kill()
         self.check_offline()
         self.finish()
@@ -99,6 +100,8 @@ class Kills(FirstBoot):
 
 
 class FullDisk(FirstBoot):
+    reads_wait_for_expiry = False
+
     def make_directory(self):
         directory = super().make_directory()
         if os.getppid() != 1:

@@ -40,6 +40,7 @@ class ArchiveCase(unittest.TestCase):
     """Compares a cluster with the `expected.json` of an archive. The archives of release 0.1.0 lack some of its fields."""
     archive = None
     maxDiff = None
+    reads_wait_for_expiry = True
 
     def setUp(self):
         self.directory = self.make_directory()
@@ -64,9 +65,11 @@ class ArchiveCase(unittest.TestCase):
 
     def holds_rows(self, client, _api, name, namespace):
         rows, expiry_ms = namespace['rows'], namespace['expiry_ms']
-        if namespace['mode'] != 'strong':
+        if namespace['mode'] != 'strong' or not self.reads_wait_for_expiry:
             with contextlib.suppress(AssertionError):  # the assertions below show the difference
                 wait_until(lambda: client.rows() == rows and state.expiry_times(client, rows) == expiry_ms, f'{name} converges')
+                if 'quota' in namespace:  # it is in the Raft log, which an eventual read does not wait for
+                    wait_until(lambda: state.quota(client, name) == namespace['quota'], f'{name} has its quota')
         self.assertEqual(client.rows(), rows)
         self.assertEqual(state.expiry_times(client, rows), expiry_ms)
         self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'].replace('switching', 'eventual'))
