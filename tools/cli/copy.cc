@@ -170,22 +170,25 @@ class KeyCopier {
     std::vector<Command> writes;
     for (const Row& row : batch_) {
       Command& write = writes.emplace_back(
-          is_conditional ? Command{"SET", row.key, row.value, "NX", "GET"}
+          is_conditional ? Command{"KV.PUT", row.key, row.value, "IFREV", "0"}
                          : Command{"KV.PUT", row.key, row.value, "W", "quorum"});
       if (!row.expiry_ms.empty()) write.insert(write.end(), {"PXAT", row.expiry_ms});
     }
     target_.TryAll(writes, [&](std::size_t i, const RespReply& reply) {
       RequireSuccess(reply, batch_[i].key);
-      if (!is_conditional || !CountIfPresent(batch_[i], reply)) ++result_.copied;
+      batch_[i].is_settled = reply.kind != RespReply::Kind::kNull;
+      if (batch_[i].is_settled) ++result_.copied;
     });
+    std::erase_if(batch_, [](const Row& row) { return row.is_settled; });
   }
 
   void WriteBatch() {
     if (!options_.replaces) DropPresentKeys();
     if (options_.only_checks) {
       result_.copied += batch_.size();
-    } else if (!batch_.empty()) {
-      PutKeys();
+    } else {
+      // Another client, or an attempt whose reply was lost, may create a key first.
+      for (; !batch_.empty(); DropPresentKeys()) PutKeys();
     }
     batch_.clear();
     batch_bytes_ = 0;

@@ -35,7 +35,7 @@ RespReply AskWhoCan(const Asking& asking, const std::vector<std::string>& comman
 }
 
 int Get(const Asking& asking, const std::string& key, Form form) {
-  const RespReply reply = AskWhoCan(asking, {"GET", key});
+  const RespReply reply = AskWhoCan(asking, {"KV.GET", key});
   const bool is_there = reply.kind != RespReply::Kind::kNull;
   if (!is_there && form == Form::kPeople) throw Failure(kRefused, "no such key");
   PrintValue(reply, form);
