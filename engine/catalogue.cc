@@ -11,25 +11,22 @@ namespace quorate {
 namespace {
 
 // Stored: do not renumber. Format 4 is written at cluster version 1, format 5 from version 2 on, and format 6 once the
-// cluster has an ID.
+// cluster has an ID. Format 7 is written while a namespace has last-writer-wins hashes.
 enum class Tag : std::uint8_t {
   kCreate = 1,
   kDrop = 2,
   kMembers = 3,
   kCalendar = 4,
   kBeginRestore = 5,
-  kEndRestore = 6
+  kEndRestore = 6,
+  kLwwHashes = 7
 };
 constexpr std::uint8_t kFormat = 4;
 constexpr std::uint8_t kVersionedFormat = 5;
 constexpr std::uint8_t kFormatWithClusterId = 6;
+constexpr std::uint8_t kFormatWithLwwHashes = 7;
 constexpr std::size_t kMaxNameBytes = 64;
 constexpr std::string_view kDefaultName = "default";
-
-std::uint8_t FormatOf(const Catalogue& catalogue) {
-  if (catalogue.cluster_id() != ClusterId()) return kFormatWithClusterId;
-  return catalogue.version() == kClusterVersion1 ? kFormat : kVersionedFormat;
-}
 
 bool IsLetter(char c) { return c >= 'a' && c <= 'z'; }
 
@@ -42,7 +39,7 @@ bool IsName(std::string_view name) {
 
 bool IsStatus(std::uint8_t status) {
   return status >= static_cast<std::uint8_t>(CatalogueStatus::kCreated) &&
-         status <= static_cast<std::uint8_t>(CatalogueStatus::kNoSuchRestore);
+         status <= static_cast<std::uint8_t>(CatalogueStatus::kLwwHashesSet);
 }
 
 void EncodeCalendar(const SetCalendar& calendar, Encoder& out) {
@@ -94,6 +91,11 @@ std::string EncodeCatalogueCommand(const CatalogueCommand& command) {
                    encoder.U8(static_cast<std::uint8_t>(Tag::kEndRestore));
                    encoder.U64(c.restore.value());
                  },
+                 [&](const SetLwwHashes& c) {
+                   encoder.U8(static_cast<std::uint8_t>(Tag::kLwwHashes));
+                   encoder.U32(c.number.value());
+                   encoder.U8(c.is_on ? 1 : 0);
+                 },
              },
              command);
   return out;
@@ -139,6 +141,12 @@ absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes) 
       const EndRestore end{RestoreId(decoder.U64())};
       if (!decoder.done()) return malformed;
       return end;
+    }
+    case Tag::kLwwHashes: {
+      const GroupId number(decoder.U32());
+      const std::uint8_t is_on = decoder.U8();
+      if (!decoder.done() || is_on > 1) return malformed;
+      return SetLwwHashes{number, is_on == 1};
     }
   }
   return malformed;
@@ -216,6 +224,7 @@ CatalogueReply Catalogue::Apply(Index index, std::string_view command, const Con
           [&](SetCalendar& c) { return Set(c); },
           [&](BeginRestore& c) { return Begin(index, c, members, limits); },
           [&](EndRestore& c) { return End(c); },
+          [&](SetLwwHashes& c) { return Set(c); },
       },
       *decoded);
 }
@@ -245,6 +254,7 @@ CatalogueReply Catalogue::Create(Index index, CreateNamespace command, const Con
 CatalogueReply Catalogue::Drop(const DropNamespace& command) {
   if (command.number == kDefaultNamespace) return {CatalogueStatus::kNotSupported, command.number};
   restores_.erase(command.number);
+  lww_hashes_.erase(command.number);
   const bool dropped = namespaces_.erase(command.number) > 0;
   return {dropped ? CatalogueStatus::kDropped : CatalogueStatus::kNotFound, command.number};
 }
@@ -258,7 +268,7 @@ CatalogueReply Catalogue::Set(const SetCalendar& command) {
 
 CatalogueReply Catalogue::Begin(Index index, const BeginRestore& command,
                                 const Configuration& members, const KvLimits& limits) {
-  if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
+  if (format() < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
   CatalogueReply reply = Create(index, {command.name, Mode::kStrong}, members, limits);
   if (reply.status == CatalogueStatus::kOtherMode) reply.status = CatalogueStatus::kExists;
   if (reply.status != CatalogueStatus::kCreated && reply.status != CatalogueStatus::kExists)
@@ -275,11 +285,25 @@ CatalogueReply Catalogue::Begin(Index index, const BeginRestore& command,
 }
 
 CatalogueReply Catalogue::End(const EndRestore& command) {
-  if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
+  if (format() < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
   const std::size_t before = restores_.size();
   std::erase_if(restores_, [&](const auto& one) { return one.second == command.restore; });
   const bool has_ended = restores_.size() < before;
   return {has_ended ? CatalogueStatus::kRestoreEnded : CatalogueStatus::kNoSuchRestore, GroupId(0)};
+}
+
+CatalogueReply Catalogue::Set(const SetLwwHashes& command) {
+  if (version_ < kClusterVersion8) return {CatalogueStatus::kMalformed, GroupId(0)};
+  if (!namespaces_.contains(command.number)) return {CatalogueStatus::kNotFound, command.number};
+  lww_hashes_.erase(command.number);
+  if (command.is_on) lww_hashes_.insert(command.number);
+  return {CatalogueStatus::kLwwHashesSet, command.number};
+}
+
+std::uint8_t Catalogue::format() const {
+  if (!lww_hashes_.empty()) return kFormatWithLwwHashes;
+  if (cluster_id_ != ClusterId()) return kFormatWithClusterId;
+  return version_ == kClusterVersion1 ? kFormat : kVersionedFormat;
 }
 
 void Catalogue::RaiseVersion(std::string_view payload) {
@@ -375,7 +399,7 @@ const NamespaceInfo* Catalogue::Find(std::string_view name, GroupId* number) con
 std::string Catalogue::Encode() const {
   std::string out;
   Encoder encoder(out);
-  encoder.U8(FormatOf(*this));
+  encoder.U8(format());
   if (version_ > kClusterVersion1) {
     encoder.Bytes(EncodeClusterVersion(version_, cluster_id_));
     EncodeCalendar(calendar_, encoder);
@@ -412,12 +436,15 @@ std::string Catalogue::Encode() const {
     encoder.U32(node.value());
     encoder.Bytes(nonces_.EncodeRow(node));
   }
-  if (FormatOf(*this) < kFormatWithClusterId) return out;
+  if (format() < kFormatWithClusterId) return out;
   encoder.Varint(restores_.size());
   for (const auto& [number, restore] : restores_) {
     encoder.U32(number.value());
     encoder.U64(restore.value());
   }
+  if (format() < kFormatWithLwwHashes) return out;
+  encoder.Varint(lww_hashes_.size());
+  for (const GroupId number : lww_hashes_) encoder.U32(number.value());
   return out;
 }
 
@@ -455,6 +482,17 @@ bool Catalogue::DecodeRestores(Decoder& decoder, Catalogue& catalogue) {
   return decoder.ok();
 }
 
+bool Catalogue::DecodeLwwHashes(Decoder& decoder, Catalogue& catalogue) {
+  std::set<GroupId>& numbers = catalogue.lww_hashes_;
+  for (std::uint64_t left = decoder.CountOf(sizeof(GroupId::rep)); left > 0; --left) {
+    const GroupId number(decoder.U32());
+    const bool ascends = numbers.empty() || number > *numbers.rbegin();
+    if (!ascends || !catalogue.namespaces_.contains(number)) return false;
+    numbers.insert(number);
+  }
+  return decoder.ok() && catalogue.version_ >= kClusterVersion8;
+}
+
 absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   const absl::Status malformed = absl::InvalidArgumentError("these bytes are no catalogue");
   constexpr std::size_t kLeastBytes = 8;  // of a namespace
@@ -465,7 +503,6 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
     catalogue.RaiseVersion(decoder.Bytes());
     catalogue.calendar_ = DecodeCalendar(decoder);
   }
-  if (format != FormatOf(catalogue)) return malformed;
   catalogue.next_number_ = GroupId(decoder.U32());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
   if (count > kDefaultKvLimits.max_namespaces) return malformed;
@@ -508,7 +545,8 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
     before = node;
   }
   if (format >= kFormatWithClusterId && !DecodeRestores(decoder, catalogue)) return malformed;
-  if (!decoder.done()) return malformed;
+  if (format >= kFormatWithLwwHashes && !DecodeLwwHashes(decoder, catalogue)) return malformed;
+  if (!decoder.done() || format != catalogue.format()) return malformed;
   return catalogue;
 }
 

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include <map>
+#include <set>
 #include "absl/status/statusor.h"
 #include "engine/base/payload.h"
 #include "engine/catalogue_command.h"
@@ -88,6 +89,7 @@ class Catalogue {
   }
   // The namespaces that are reserved for a restore.
   const std::map<GroupId, RestoreId>& restores() const { return restores_; }
+  bool HasLwwHashes(GroupId number) const { return lww_hashes_.contains(number); }
   const std::map<OriginId, OriginInfo>& origins() const { return origins_; }
   // 0: it was given none, and writes in no eventual namespace.
   OriginId OriginOf(NodeId node, Incarnation incarnation) const;
@@ -118,9 +120,12 @@ class Catalogue {
   CatalogueReply Begin(Index index, const BeginRestore& command, const Configuration& members,
                        const KvLimits& limits);
   CatalogueReply End(const EndRestore& command);
+  CatalogueReply Set(const SetLwwHashes& command);
+  std::uint8_t format() const;
   bool HasOrigin(NodeId node) const;
   static bool DecodeMembers(Decoder& decoder, Catalogue& catalogue);
   static bool DecodeRestores(Decoder& decoder, Catalogue& catalogue);
+  static bool DecodeLwwHashes(Decoder& decoder, Catalogue& catalogue);
 
   std::map<GroupId, NamespaceInfo> namespaces_;
   std::map<OriginId, OriginInfo> origins_;
@@ -133,6 +138,7 @@ class Catalogue {
   ClusterId cluster_id_;
   SetCalendar calendar_;
   std::map<GroupId, RestoreId> restores_;
+  std::set<GroupId> lww_hashes_;
 };
 
 }  // namespace quorate

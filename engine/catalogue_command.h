@@ -51,8 +51,14 @@ struct EndRestore {
   RestoreId restore;
   friend bool operator==(const EndRestore&, const EndRestore&) = default;
 };
+// Whether the namespace takes hash writes (kv/txn.h) in eventual mode and fallback, by last writer wins. From cluster version 8.
+struct SetLwwHashes {
+  GroupId number;
+  bool is_on = false;
+  friend bool operator==(const SetLwwHashes&, const SetLwwHashes&) = default;
+};
 using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers, SetCalendar,
-                                      BeginRestore, EndRestore>;
+                                      BeginRestore, EndRestore, SetLwwHashes>;
 
 std::string EncodeCatalogueCommand(const CatalogueCommand& command);
 absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
@@ -76,6 +82,7 @@ enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
   kRestoreEnded = 16,
   kWasReserved = 17,  // and is now for this restore
   kNoSuchRestore = 18,
+  kLwwHashesSet = 19,
 };
 struct CatalogueReply {
   CatalogueStatus status;

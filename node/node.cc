@@ -206,6 +206,9 @@ Node::Node(const Settings& settings, Journal& journal, Supervisor& supervisor, P
   clients_.caches().send = [this](NodeId to, std::string bytes) {
     return SendNotice(to, std::move(bytes));
   };
+  context_.recent.announce = [this](std::string bytes) {
+    if (host_.replica().cluster_version() >= kClusterVersion8) SendNotice({}, std::move(bytes));
+  };
 }
 
 int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
@@ -613,8 +616,10 @@ void Node::TakeFromPeers() {
 void Node::OnFrame(FrameReceived frame) {
   const std::size_t notices = std::erase_if(frame.messages, [&](const PeerMessage& message) {
     const auto* const notice = std::get_if<AdapterNotice>(&message.message);
-    if (notice != nullptr) clients_.caches().OnNotice(frame.from, notice->bytes.bytes());
-    return notice != nullptr;
+    if (notice == nullptr) return false;
+    clients_.caches().OnNotice(frame.from, notice->bytes.bytes());
+    context_.recent.OnNotice(notice->bytes.bytes(), now_.mono);
+    return true;
   });
   if (notices == 0 || !frame.messages.empty()) Feed(Input(std::move(frame)));
 }

@@ -238,7 +238,8 @@ const Field kFields[] = {
      "that lacks them",
      [](Settings& s) { return Place(&s.engine.log_keep); }},
     {"lost_kept_ms",
-     "how long an eventual namespace keeps values that lost a write conflict (see NS.CONFLICTS); 0 "
+     "how long an eventual namespace keeps strings that lost a write conflict (see NS.CONFLICTS); "
+     "0 "
      "keeps none",
      [](Settings& s) { return Place(&s.engine.kv.lost_kept_ms); }},
 };

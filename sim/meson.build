@@ -28,6 +28,7 @@ checker_lib = static_library(
   'history/expiring.cc',
   'history/history.cc',
   'history/old_commands.cc',
+  'history/reference_fields.cc',
   'history/reference_txn.cc',
   'history/shrink.cc',
   'history/wgl.cc',

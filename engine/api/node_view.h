@@ -54,6 +54,7 @@ class NodeView {
   virtual std::optional<Mode> ModeOf(GroupId group) const = 0;
   virtual bool IsDropped(GroupId group) const = 0;
   virtual bool IsRestoring(GroupId group) const = 0;
+  virtual bool HasLwwHashes(GroupId group) const = 0;
 
   // ---- replication. nullopt: this node has no such group.
   virtual std::vector<GroupId> Groups() const = 0;

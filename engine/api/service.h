@@ -58,7 +58,7 @@ class ServiceApi {
   // Requires for bounded memory: the connection is not full.
   virtual void Submit(ConnectionId id, Request&& request) = 0;
   // Adds a transaction of this operation to the request that was submitted last, if that makes a run: it has no options, has not
-  // started, and consists of gets, of puts or of deletes like this one. false: the operation needs a request of its own.
+  // started, and consists of gets, of puts, of deletes or of field operations like this one. false: the operation needs a request of its own.
   virtual bool Extend(ConnectionId /*id*/, const TxnOp& /*op*/) { return false; }
   // The result of the oldest request, if it has one.
   virtual std::optional<Result> TakeResult(ConnectionId id) = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/eventual/seen.h"
+#include "engine/rows/collection.h"
 
 namespace quorate {
 namespace {
@@ -45,17 +46,18 @@ void AddConflict(std::string_view key, const RowView& loser, const RowView& winn
   found.records.push_back({std::string(key),
                            {loser.version, IsDeleteRow(loser)},
                            {winner.version, IsDeleteRow(winner)}});
-  if (found.keeps_values && !loser.tombstone()) found.records.back().value = loser.value;
+  // The winner of a hash or set may lack fields that no write has replaced.
+  if ((found.keeps_values || IsCollection(loser.value)) && !loser.tombstone())
+    found.records.back().value = loser.value;
 }
 
 // The loser is the stored row, whose value may not have been read yet.
 absl::Status AddStoredConflict(std::string_view key, RowOverlay& rows, const RowView& winner,
                                FoundConflicts& found) {
-  const absl::StatusOr<RowOverlay::Slot*> slot =
-      rows.Find(key, found.keeps_values ? ReadNeed::kValue : ReadNeed::kSummary);
+  const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
   if (!slot.ok()) return slot.status();
   RowView loser = (*slot)->header();
-  if (found.keeps_values) loser.value = (*slot)->value().value_or("");
+  loser.value = (*slot)->value().value_or("");
   AddConflict(key, loser, winner, found);
   return absl::OkStatus();
 }

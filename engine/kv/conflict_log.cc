@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "engine/rows/collection.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 
@@ -198,7 +199,8 @@ absl::Status ConflictLog::RemoveValues(std::uint64_t before_ms, std::vector<MapC
       first_value_ = std::move(row.key);
       return ScanStep::kStop;
     }
-    if (!std::exchange(record->value, std::nullopt)) return ScanStep::kGoOn;
+    if (!record->value || IsCollection(*record->value)) return ScanStep::kGoOn;
+    record->value.reset();
     std::optional<std::string> rest;
     if (stores_totals_ && record->winner.version != Version{}) {
       rest = EncodeConflict(*record);

@@ -17,6 +17,7 @@ namespace {
 constexpr std::uint8_t kCompareTag = 0;
 constexpr std::uint8_t kElseTag = 1;
 constexpr std::uint8_t kFirstOpTag = 2;
+constexpr std::uint8_t kNeedsStringTag = 128;  // added to it
 
 // Which parts of an OpResult follow its status. Stored: do not renumber.
 constexpr unsigned kHasNumber = 1;
@@ -26,6 +27,15 @@ constexpr unsigned kHasValue = 8;
 constexpr unsigned kHasRows = 16;
 
 using HistorySteps = std::vector<history::Step>;
+
+template <class Op>
+bool NeedsString(const Op& op) {
+  if constexpr (requires { op.needs_string; }) {
+    return op.needs_string;
+  } else {
+    return false;
+  }
+}
 
 // A history request is one field, with its length in front.
 template <class Out>
@@ -42,8 +52,12 @@ struct TxnWriter : FieldWriter<Out> {
   }
 
   void Add(const TxnOp& op) {
-    this->out.U8(static_cast<std::uint8_t>(kFirstOpTag + op.index()));
-    std::visit([this](const auto& one) { one.Fields(one, *this); }, op);
+    const auto add = [&, this](const auto& one) {
+      this->out.U8(static_cast<std::uint8_t>(kFirstOpTag + op.index() +
+                                             (NeedsString(one) ? kNeedsStringTag : 0)));
+      one.Fields(one, *this);
+    };
+    std::visit(add, op);
   }
   void Add(const Txn& txn) {
     for (const TxnCompare& compare : txn.compares) {
@@ -104,6 +118,16 @@ void SummarizeStep(const history::Step& step, TxnSummary& summary) {
   }
 }
 
+void DecodeTaggedOperation(std::uint8_t tag, TxnReader& decoder, TxnOp& op) {
+  DecodeOperation(std::size_t{tag} % kNeedsStringTag - kFirstOpTag, decoder, op);
+  if (tag < kNeedsStringTag) return;
+  const auto mark = [&decoder](auto& one) {
+    if constexpr (requires { one.needs_string; }) one.needs_string = true;
+    if (!NeedsString(one)) decoder.in.Fail();
+  };
+  std::visit(mark, op);
+}
+
 template <class Op, class... Kinds>
 constexpr bool kIsOneOf = (std::is_same_v<Op, Kinds> || ...);
 
@@ -140,14 +164,22 @@ struct FieldSummarizer {
     Op::Fields(op, *this);
     constexpr bool kIsWithoutRows = kIsOneOf<Op, VersionOp, BatchOp>;
     summary.writes |= Op::kClass != OpClass::kRead;
-    summary.is_blind &= Op::kClass == OpClass::kBlindWrite || kIsWithoutRows;
+    const bool is_blind = Op::kClass == OpClass::kBlindWrite && !NeedsString(op);
+    summary.is_blind &= is_blind || kIsWithoutRows;
+    summary.needs_string |= NeedsString(op);
+    summary.has_new_operation |= kIsOneOf<Op, GetFieldsOp, ChangeFieldsOp, RenameOp>;
+    summary.hash_writes += kIsOneOf<Op, ChangeFieldsOp, RenameOp> ? 1 : 0;
     summary.has_range |= kIsOneOf<Op, RangeOp, CountOp, DeleteRangeOp>;
     without_rows += kIsWithoutRows ? 1 : 0;
-    blind_writes += Op::kClass == OpClass::kBlindWrite ? 1 : 0;
+    blind_writes += is_blind ? 1 : 0;
     if constexpr (std::is_same_v<Op, ExpireOp>) summary.refreshes += op.is_refresh() ? 1 : 0;
     if constexpr (std::is_same_v<Op, GetOp>) {
       ++gets;
       summary.values_returned += op.with_value ? 1 : 0;
+    }
+    if constexpr (std::is_same_v<Op, GetFieldsOp>) {
+      ++gets;
+      summary.values_returned += op.names.empty() ? 0 : 1;
     }
   }
 };
@@ -211,7 +243,7 @@ struct FieldRenderer {
           } else {
             one.Fields(one, *this);
           }
-          out += ")";
+          out += NeedsString(one) ? " needs_string=1)" : ")";
         },
         op);
   }
@@ -312,8 +344,8 @@ bool DecodeTxn(std::string_view bytes, Txn& txn) {
     } else if (tag == kElseTag) {
       if (std::exchange(is_else, true)) return false;
     } else {
-      DecodeOperation(std::size_t{tag} - kFirstOpTag, decoder,
-                      is_else ? txn.otherwise.emplace_back() : txn.then.emplace_back());
+      DecodeTaggedOperation(tag, decoder,
+                            is_else ? txn.otherwise.emplace_back() : txn.then.emplace_back());
     }
   }
   return decoder.in.done();
@@ -330,9 +362,10 @@ TxnSummary Summarize(const Txn& txn) {
   for (const TxnOp& op : txn.otherwise) std::visit(add, op);
   const std::size_t on_rows = summary.operations - summarizer.without_rows;
   summary.only_gets = txn.otherwise.empty() && summarizer.gets == on_rows;
-  summary.is_mergeable =
-      summary.writes && txn.otherwise.empty() &&
-      summary.refreshes + std::max(summarizer.blind_writes, summarizer.gets) == on_rows;
+  const std::size_t puts = summarizer.blind_writes + summary.hash_writes;
+  summary.is_mergeable = summary.writes && txn.otherwise.empty() &&
+                         summary.refreshes + std::max(puts, summarizer.gets) == on_rows;
+  summary.refreshes += summary.hash_writes;
   return summary;
 }
 
@@ -343,11 +376,13 @@ bool IsPlain(const Txn& txn) {
   std::size_t refreshes = 0;
   for (const TxnOp& op : txn.then) {
     const auto* const put = std::get_if<PutOp>(&op);
+    const auto* const erase = std::get_if<DeleteOp>(&op);
     const auto* const expire = std::get_if<ExpireOp>(&op);
-    if (std::holds_alternative<GetOp>(op)) {
+    if (std::holds_alternative<GetOp>(op) || std::holds_alternative<GetFieldsOp>(op)) {
       ++gets;
-    } else if (std::holds_alternative<DeleteOp>(op) ||
-               (put != nullptr && put->ttl.kind != Ttl::Kind::kKeep)) {
+    } else if (std::holds_alternative<ChangeFieldsOp>(op) || std::holds_alternative<RenameOp>(op) ||
+               (erase != nullptr && !erase->needs_string) ||
+               (put != nullptr && put->ttl.kind != Ttl::Kind::kKeep && !put->needs_string)) {
       ++writes;
     } else if (expire != nullptr && expire->is_refresh()) {
       ++refreshes;
@@ -483,8 +518,8 @@ bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results) {
 }
 
 std::string Render(const TxnResult& result) {
-  constexpr const char* kNames[] = {"ok",           "not_found", "condition_failed",
-                                    "not_a_number", "overflow",  "skipped"};
+  constexpr const char* kNames[] = {"ok",       "not_found", "condition_failed", "not_a_number",
+                                    "overflow", "skipped",   "wrong_type"};
   std::string out = absl::StrCat(NameOf(result.status), " rev=", result.revision.value());
   FieldRenderer field{out};
   for (const OpResult& one : result.results) {

@@ -2,6 +2,7 @@
 //
 // Model: if every compare holds, `then` runs, otherwise `otherwise`. Each operation sees the writes of the operations
 //   before it, and yields one result. All writes take effect together, or none does.
+//   An operation with `needs_string` is kWrongType, and does nothing, if its key holds a hash or set (rows/collection.h).
 //   A *batch* is a list of independent transactions in one command. They run in order, and each has its own status.
 // Ownership: transactions are views. They point into the bytes that they were decoded from, or that the caller holds
 //   (owned_txn.h).
@@ -25,6 +26,7 @@
 #include "engine/history/request.h"
 #include "engine/kv/reply.h"
 #include "engine/options.h"
+#include "engine/rows/collection.h"
 #include "engine/rows/field_codec.h"
 
 namespace quorate {
@@ -72,6 +74,7 @@ struct GetOp {
   static constexpr OpClass kClass = OpClass::kRead;
   std::string_view key;
   bool with_value = true;
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) {
     field("key", self.key, FieldRole::kKey);
@@ -104,12 +107,13 @@ struct CountOp {
   static void Fields(auto& /*self*/, auto&& /*field*/) {}
 };
 
-// kOk if the compare holds at this point. Otherwise kConditionFailed, and the next `skip` operations are kSkipped.
+// kOk if the compare holds at this point. After any other status, the next `skip` operations are kSkipped.
 struct GuardOp {
   static constexpr const char* kName = "guard";
   static constexpr OpClass kClass = OpClass::kRead;
   TxnCompare compare;
   std::uint64_t skip = 1;
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) {
     TxnCompare::Fields(self.compare, field);
@@ -124,6 +128,7 @@ struct PutOp {
   std::string_view key;
   std::string_view value;
   Ttl ttl = {};
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) {
     field("key", self.key, FieldRole::kKey);
@@ -137,6 +142,7 @@ struct DeleteOp {
   static constexpr const char* kName = "delete";
   static constexpr OpClass kClass = OpClass::kBlindWrite;
   std::string_view key;
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) { field("key", self.key, FieldRole::kKey); }
 };
@@ -163,6 +169,7 @@ struct IncrementOp {
   static constexpr OpClass kClass = OpClass::kUpdate;
   std::string_view key;
   std::int64_t by = 0;
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) {
     field("key", self.key, FieldRole::kKey);
@@ -176,6 +183,7 @@ struct AppendOp {
   static constexpr OpClass kClass = OpClass::kUpdate;
   std::string_view key;
   std::string_view suffix;
+  bool needs_string = false;
 
   static void Fields(auto& self, auto&& field) {
     field("key", self.key, FieldRole::kKey);
@@ -195,6 +203,7 @@ struct ExpireOp {
   bool if_expiring = false;
   bool if_later = false;
   bool if_earlier = false;
+  bool needs_string = false;
 
   bool is_refresh() const {
     return !if_persistent && !if_later && !if_earlier &&
@@ -278,9 +287,62 @@ struct LeasedPutOp {
   }
 };
 
+// Of a hash or set. kOk: version, expiry, and the number of its fields as `number`. Unless `names` is empty, `value` has a flag for
+// each name, and after a set flag the field's value as a string. Otherwise kNotFound, or kWrongType with version and expiry.
+struct GetFieldsOp {
+  static constexpr const char* kName = "get_fields";
+  static constexpr OpClass kClass = OpClass::kRead;
+  std::string_view key;
+  bool is_set = false;
+  std::string_view names = {};  // `FieldList::OfNames`
+
+  CollectionType type() const { return is_set ? CollectionType::kSet : CollectionType::kHash; }
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("is_set", self.is_set, FieldRole::kOther);
+    field("names", self.names, FieldRole::kOther);
+  }
+};
+
+// Sets or removes fields, in order. An absent key counts as having none, and the key is deleted with its last field. The expiry
+// time stays. kOk: by how many fields it has grown or shrunk, as `number`. If by none, it writes only if it sets fields of a hash.
+struct ChangeFieldsOp {
+  static constexpr const char* kName = "change_fields";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  bool is_set = false;
+  bool removes = false;
+  std::string_view fields = {};  // a `FieldList`; of names if it removes
+
+  CollectionType type() const { return is_set ? CollectionType::kSet : CollectionType::kHash; }
+  FieldList list() const {
+    return removes ? FieldList::OfNames(fields) : FieldList(type(), fields);
+  }
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("is_set", self.is_set, FieldRole::kOther);
+    field("removes", self.removes, FieldRole::kOther);
+    field("fields", self.fields, FieldRole::kOther);
+  }
+};
+
+// Puts the key's value and expiry time under `to`, and deletes the key, unless both are the same. kOk or kNotFound.
+struct RenameOp {
+  static constexpr const char* kName = "rename";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  std::string_view to;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("to", self.to, FieldRole::kKey);
+  }
+};
+
+// `needs_string`, and the operations from GetFieldsOp on, may enter a log only from cluster version 8.
 using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
                            IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp, ClaimOp,
-                           VersionOp, BatchOp, LeasedPutOp>;
+                           VersionOp, BatchOp, LeasedPutOp, GetFieldsOp, ChangeFieldsOp, RenameOp>;
 using TxnOps = absl::InlinedVector<TxnOp, 1>;
 
 struct Txn {
@@ -307,26 +369,32 @@ struct TxnSummary {
   std::size_t bytes = 0;                          // of all strings
   std::size_t longest_key = 0;
   std::size_t longest_value = 0;
-  std::size_t values_returned = 0;  // by GetOps
-  std::size_t refreshes = 0;
+  std::size_t values_returned = 0;  // by GetOps and GetFieldsOps
+  // ChangeFieldsOps and RenameOps. Only a namespace with last-writer-wins hashes takes them without a quorum.
+  std::size_t hash_writes = 0;
+  std::size_t refreshes = 0;  // and hash writes: an origin entry repeats a stored value for both
   bool writes = false;
   bool is_blind = true;  // nothing but blind writes
-  // An eventual namespace takes it as a write: it has only refreshes, and either blind writes or gets.
+  // An eventual namespace takes it as a write: it has only refreshes, and either blind writes and hash writes, or gets.
   bool is_mergeable = false;
   bool only_gets = false;  // a batch that writes may contain it in an eventual namespace too
   bool has_range = false;  // or a count: it depends on keys that it does not name
   bool sets_expiry = false;
-  bool is_history = false;  // it has a HistoryOp
+  bool has_new_operation = false;  // of cluster version 8
+  bool needs_string = false;       // for some operation
+  bool is_history = false;         // it has a HistoryOp
   // It is one whose result or effect concerns more than its keys: leases, or the history itself.
   bool is_namespace_wide = false;
 
+  bool needs_version8() const { return has_new_operation || needs_string; }
   bool Exceeds(const SizeLimits& limits) const {
     return operations > limits.max_batch_operations || bytes > limits.max_batch_bytes ||
            longest_key > limits.max_key_bytes || longest_value > limits.max_value_bytes;
   }
 };
 TxnSummary Summarize(const Txn& txn);
-// Whether no lock can be built from it: it gets keys, or else puts and deletes keys whatever they hold. Either kind may also refresh keys.
+// Whether no lock can be built from it: it gets keys, or else puts and deletes keys whatever they hold, and makes hash writes.
+// Either kind may also refresh keys.
 bool IsPlain(const Txn& txn);
 
 struct TxnBatch {
@@ -378,8 +446,9 @@ enum class OpStatus : std::uint8_t {
   kNotANumber,
   kOverflow,
   kSkipped,
+  kWrongType,
 };
-constexpr OpStatus LastOf(OpStatus /*any*/) { return OpStatus::kSkipped; }
+constexpr OpStatus LastOf(OpStatus /*any*/) { return OpStatus::kWrongType; }
 
 // A row that the transaction itself has written has version {}.
 struct OpResult {

@@ -275,17 +275,35 @@ ReplyStatus CheckLeases(const TxnWrites& writes, const SizeLimits& sizes,
   return ReplyStatus::kOk;
 }
 
-absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const KvMeta& meta) {
+absl::StatusOr<bool> FitsQuota(const TxnEffect& effect, RowOverlay& rows, const KvMeta& meta) {
   if (!meta.quota.quota.is_limited()) return true;
-  const Size before = meta.size + rows.growth();
+  const Size before = meta.size + rows.growth() + Size{0, effect.open.withheld_bytes()};
   Size after = before;
-  for (const auto& [key, write] : writes) {
+  for (const auto& [key, write] : effect.writes) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
-    after -= (*slot)->SizeUnder(key);
-    if (write.value()) after += SizeOfRow(key, *write.value());
+    after -= (*slot)->SizeUnder(key) + Size{0, effect.open.WithheldBytesOf(key)};
+    if (write.value_or_placeholder()) after += SizeOfRow(key, write.size());
   }
   return meta.quota.quota.Allows(before, after);
+}
+
+// A history or a feed records the whole value after each transaction.
+StoredAs HowStored(const RowOverlay& rows) {
+  return rows.is_tracking() ? StoredAs::kValue : StoredAs::kValueOrPlaceholder;
+}
+
+// Replaces the placeholders, and closes all values.
+void ReleaseOpenRows(OpenRows& open, RowOverlay& rows) {
+  if (open.empty()) return;
+  open.Release([&rows](std::string_view key, std::string_view value) {
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    INVARIANT(slot.ok());  // it is changed, and so in memory
+    RowView row = (*slot)->header();
+    row.value = value;
+    rows.Store(key, **slot, row);
+  });
+  open.Clear();
 }
 
 // Returns whether a row changed.
@@ -296,15 +314,18 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
   for (const auto& [key, write] : writes) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
-    if (!write.value() && submitter != nullptr) rows.deletes().plain_keys.push_back(key);
-    if (!write.value() && submitter == nullptr) rows.deletes().Add(key);
-    if (!write.value() && !(*slot)->present()) continue;
+    const std::optional<std::string_view> value =
+        HowStored(rows) == StoredAs::kValue ? write.value() : write.value_or_placeholder();
+    if (!value && submitter != nullptr) rows.deletes().plain_keys.push_back(key);
+    if (!value && submitter == nullptr) rows.deletes().Add(key);
+    if (!value && !(*slot)->present()) continue;
     has_changed = true;
-    if (write.lease != 0) {
+    if (!value) {
+      rows.Delete(key, **slot);
+    } else if (write.lease != 0) {
       SOMETIMES(true, "txn.put_with_lease");
-      recorder.PutWithLease(key, **slot, {.version = version, .value = *write.value()},
-                            write.lease);
-    } else if (write.value() && submitter != nullptr) {
+      recorder.PutWithLease(key, **slot, {.version = version, .value = *value}, write.lease);
+    } else if (submitter != nullptr) {
       const RowView last = (*slot)->header();
       const std::string rank =
           EncodeSubmittedRank(*submitter, version, write.is_only_expiry ? &last : nullptr);
@@ -312,12 +333,10 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
                  {.version = version,
                   .expiry_ms = write.expiry_ms,
                   .flags = kRowLate,
-                  .value = *write.value(),
+                  .value = *value,
                   .late_rank = rank});
-    } else if (write.value()) {
-      rows.Put(key, **slot, version, *write.value(), write.expiry_ms);
     } else {
-      rows.Delete(key, **slot);
+      rows.Put(key, **slot, version, *value, write.expiry_ms);
     }
   }
   return has_changed;
@@ -326,22 +345,32 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
 absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Recorder& recorder,
                        RangeKeys& keys, const Submitter* submitter) {
   TxnEffect& effect = run.effect();
-  if (submitter != nullptr && !IsPlain(run.next())) submitter = nullptr;
-  if (const auto* const request = run.TakeHistoryRequest())
-    return SetHistoryEffect(history::ApplyRequest(*request, context, recorder, keys), effect);
+  // A hash write keeps fields that its node may not have seen, so that node's fallback writes must not outrank it.
+  if (submitter != nullptr && (!IsPlain(run.next()) || Summarize(run.next()).hash_writes > 0))
+    submitter = nullptr;
   RowOverlay& rows = recorder.rows();
+  if (const auto* const request = run.TakeHistoryRequest()) {
+    ReleaseOpenRows(effect.open, rows);
+    return SetHistoryEffect(history::ApplyRequest(*request, context, recorder, keys), effect);
+  }
   KvMeta& meta = recorder.meta();
   OverlaySource source(rows, meta, keys);
   if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok()) return evaluated;
   const ReplyStatus of_leases = CheckLeases(effect.writes, context.sizes, recorder);
   if (of_leases != ReplyStatus::kOk) effect.Reset(of_leases);
-  const absl::StatusOr<bool> fits = FitsQuota(effect.writes, rows, meta);
+  const absl::StatusOr<bool> fits = FitsQuota(effect, rows, meta);
   if (!fits.ok()) return fits.status();
   SOMETIMES(!*fits, "txn.over_quota");
   if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
   const absl::StatusOr<bool> has_changed =
       StoreWrites(effect.writes, context.version, recorder, submitter);
   if (!has_changed.ok()) return has_changed.status();
+  // A delete leaves an expired row as it is, so that row must not keep a placeholder.
+  const bool stores_expired_row = std::ranges::any_of(effect.writes, [&rows](const auto& write) {
+    return IsOver(write.second.expiry_ms, rows.date_ms());
+  });
+  effect.Commit(HowStored(rows), context.sizes);
+  if (stores_expired_row) ReleaseOpenRows(effect.open, rows);
   if (effect.deletes_range) rows.deletes().AddRange();
   if (*has_changed) meta.revision = Next(meta.revision);
   recorder.Commit();
@@ -376,6 +405,7 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
     if (effect.batch.starts_version) ++context.version.origin;
     run.AddResult(meta.revision);
   }
+  ReleaseOpenRows(run.effect().open, rows);
   return std::move(run).Reply();
 }
 
@@ -424,7 +454,7 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
       return evaluated;
     std::size_t bytes = copied_bytes;
     for (const auto& [key, write] : run.effect().writes)
-      bytes += write.is_only_expiry ? write.computed->size() : 0;
+      bytes += (write.given ? 0 : write.size()) - run.effect().open.WithheldBytesOf(key);
     if (bytes > context.sizes.max_batch_bytes) {
       run.effect().Reset(ReplyStatus::kTooBig);
     } else {
@@ -438,13 +468,18 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
       own.key = key;
       own.expiry_ms = write.expiry_ms;
       own.is_refresh &= write.is_only_expiry;
-      own.value =
-          write.computed ? blind.values.emplace_back(*std::move(write.computed)) : write.given;
+      own.value = write.computed ? blind.values.emplace_back(*std::move(write.computed))
+                                 : write.value_or_placeholder();
     }
+    run.effect().Commit(StoredAs::kValueOrPlaceholder, context.sizes);
+    SOMETIMES(run.effect().open.withheld_bytes() > 0, "era.hash_written");
     context.reply_space -= run.effect().reply_bytes;
     if (run.effect().read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     run.AddResult(meta.revision);
   }
+  run.effect().open.Release([&](std::string_view key, std::string_view value) {
+    written.Find(key)->value = blind.values.emplace_back(value);
+  });
   blind.reply = std::move(run).Reply();
   return blind;
 }

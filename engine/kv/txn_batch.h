@@ -40,11 +40,11 @@ absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
 
 struct BlindBatch {
   EventualWrites writes;  // the last of each key; they point into the batch, and into `values`
-  std::list<std::string> values;  // that refreshes have copied
+  std::list<std::string> values;  // that refreshes and hash writes have copied
   std::string reply;
 };
 // Evaluates over `rows` and this node's writes that are not merged yet. Requires: every transaction is mergeable or only gets.
-// A transaction is kTooBig if the values that the batch refreshes would exceed max_batch_bytes.
+// A transaction is kTooBig if the values that the batch copies would exceed max_batch_bytes.
 absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
                                         const PreparedRows& prepared, const KvMeta& meta);
 

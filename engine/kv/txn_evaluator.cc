@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 #include <span>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -40,6 +41,7 @@ class TxnEvaluator {
     const auto ops =
         holds ? std::span<const TxnOp>(txn.then) : std::span<const TxnOp>(txn.otherwise);
     effect_.result.results.reserve(ops.size());
+    is_lone_operation_ = ops.size() == 1;
     for (const TxnOp& op : ops) {
       if (has_failed()) break;
       OpResult& result = effect_.result.results.emplace_back();
@@ -48,25 +50,55 @@ class TxnEvaluator {
         result.status = OpStatus::kSkipped;
         continue;
       }
-      std::visit([&](const auto& one) { Run(one, result); }, op);
+      std::visit([&](const auto& one) { RunIfTypeFits(one, result); }, op);
     }
     if (is_too_big_) effect_.Reset(ReplyStatus::kTooBig);
     return failure_;
   }
 
  private:
+  // A row as the transaction sees it now. If it is open, `value` may be a placeholder.
+  struct Row : TxnRow {
+    OpenValue* open = nullptr;
+    TxnWrite* write = nullptr;  // of this transaction
+
+    std::size_t size() const { return open != nullptr ? open->size() : value.value_or("").size(); }
+    std::string_view bytes() const { return open != nullptr ? open->bytes() : value.value_or(""); }
+    bool is_collection() const {
+      return (open != nullptr && open->type()) || IsCollection(bytes());
+    }
+  };
+
+  template <class Op>
+  void RunIfTypeFits(const Op& op, OpResult& result) {
+    if constexpr (std::is_same_v<Op, GuardOp>) {
+      if (op.needs_string && RefusesCollection(op.compare.key, result)) to_skip_ = op.skip;
+    } else if constexpr (requires { op.needs_string; }) {
+      if (op.needs_string) RefusesCollection(op.key, result);
+    }
+    if (result.status == OpStatus::kOk) Run(op, result);
+  }
+
+  bool RefusesCollection(std::string_view key, OpResult& result) {
+    const Row row = Peek(key);
+    if (!row.is_collection()) return false;
+    CountLookup(row);
+    result = {.status = OpStatus::kWrongType, .version = row.version, .expiry_ms = row.expiry_ms};
+    return true;
+  }
+
   [[gnu::flatten]] void Run(const GetOp& op, OpResult& result) {
-    const TxnRow row = Find(op.key);
+    const Row row = Find(op.key);
     if (!row.value) {
       result.status = OpStatus::kNotFound;
       return;
     }
-    result.number = static_cast<std::int64_t>(row.value->size());
+    result.number = static_cast<std::int64_t>(row.size());
     result.version = row.version;
     result.expiry_ms = row.expiry_ms;
     if (!op.with_value) return;
-    CountReturned(row.value->size());
-    result.value.emplace(std::move(effect_.spare_value)).assign(*row.value);
+    CountReturned(row.size());
+    result.value.emplace(std::move(effect_.spare_value)).assign(row.bytes());
   }
 
   void Run(const RangeOp& op, OpResult& result) {
@@ -77,10 +109,10 @@ class TxnEvaluator {
     const auto is_full = [&] {
       return result.rows.size() == limit || (bytes > 0 && bytes >= context_.max_range_bytes);
     };
-    const auto add = [&](std::string_view key, const TxnRow& row) {
+    const auto add = [&](std::string_view key, const Row& row) {
       if (!row.value) return;
-      bytes += key.size() + row.value->size();
-      result.rows.push_back({Returned(key), row.version, Returned(*row.value), row.expiry_ms});
+      bytes += key.size() + row.size();
+      result.rows.push_back({Returned(key), row.version, Returned(row.bytes()), row.expiry_ms});
     };
     if (!effect_.writes.empty()) {
       auto key = FirstKey(op.from, op.to);
@@ -96,8 +128,9 @@ class TxnEvaluator {
             return false;
           }
           CountVisit();
-          CountRead(row.value->size());
-          add(key, row);
+          const Row stored = WithOpenValue(key, row);
+          CountLookup(stored);
+          add(key, stored);
           return !is_too_big_;
         });
   }
@@ -133,8 +166,8 @@ class TxnEvaluator {
   }
 
   void Run(const IncrementOp& op, OpResult& result) {
-    const TxnRow row = Find(op.key);
-    const std::optional<std::int64_t> number = ParseInteger(row.value.value_or("0"));
+    const Row row = Find(op.key);
+    const std::optional<std::int64_t> number = ParseInteger(row.value ? row.bytes() : "0");
     std::int64_t sum = 0;
     if (!number || __builtin_add_overflow(*number, op.by, &sum)) {
       result.status = number ? OpStatus::kOverflow : OpStatus::kNotANumber;
@@ -147,16 +180,17 @@ class TxnEvaluator {
   }
 
   void Run(const AppendOp& op, OpResult& result) {
-    TxnWrite& write = Rewrite(op.key, Find(op.key));
-    write.is_only_expiry = false;
-    std::string& value = *write.computed;
-    value.append(op.suffix);
-    is_too_big_ |= value.size() > context_.sizes.max_value_bytes;
+    const Row row = Find(op.key);
+    const bool is_open = row.open != nullptr && !row.open->type();
+    OpenValue& value = is_open ? *row.open : effect_.open.Open(op.key, OpenValue(row.bytes()));
+    effect_.open.Use(op.key);
+    value.Append(op.suffix);
+    WriteOpen(op.key, value, row.expiry_ms);
     result.number = static_cast<std::int64_t>(value.size());
   }
 
   void Run(const ExpireOp& op, OpResult& result) {
-    const TxnRow row = Find(op.key);
+    const Row row = Find(op.key);
     if (!row.value) {
       result.status = OpStatus::kNotFound;
       return;
@@ -171,7 +205,14 @@ class TxnEvaluator {
       return;
     }
     if (IsDue(op.ttl, expiry_ms)) return Erase(op.key);
-    Rewrite(op.key, row).expiry_ms = expiry_ms;
+    TxnWrite& write = effect_.writes[op.key];
+    if (row.write == nullptr) {
+      write.is_only_expiry = true;
+      write.open = row.open;
+      if (row.open == nullptr) write.computed = row.bytes();
+    }
+    write.expiry_ms = expiry_ms;
+    write.lease = 0;
   }
 
   template <OpClass kKind>
@@ -190,6 +231,95 @@ class TxnEvaluator {
     effect_.writes[op.key].lease = op.lease;
   }
 
+  void Run(const GetFieldsOp& op, OpResult& result) {
+    const Row row = Peek(op.key);
+    if (!row.value) {
+      result.status = OpStatus::kNotFound;
+      return;
+    }
+    result = {.status = OpStatus::kWrongType, .version = row.version, .expiry_ms = row.expiry_ms};
+    const FieldList names = FieldList::OfNames(op.names);
+    const CollectionField first = *names.begin();
+    // One pass over the source's own bytes is faster than opening them.
+    if (is_lone_operation_ && row.open == nullptr && first.encoded.size() == op.names.size()) {
+      CountLookup(row);
+      std::optional<std::string_view> found;
+      const std::optional<Collection> parsed = Collection::Parse(row.bytes(), first.name, found);
+      if (!parsed || parsed->type() != op.type()) return;
+      if (!op.names.empty()) ReturnField(found, result);
+      result.number = static_cast<std::int64_t>(parsed->size());
+    } else {
+      OpenValue* const collection = OpenCollection(op.key, row, op.type());
+      if (collection == nullptr) return;
+      for (const CollectionField& field : names) {
+        if (!has_failed()) ReturnField(collection->Find(field.name), result);
+      }
+      result.number = static_cast<std::int64_t>(collection->field_count());
+    }
+    result.status = OpStatus::kOk;
+  }
+
+  void ReturnField(std::optional<std::string_view> value, OpResult& result) {
+    Encoder out(result.value ? *result.value : result.value.emplace());
+    const std::size_t before = result.value->size();
+    out.U8(value ? 1 : 0);
+    if (value) out.Bytes(*value);
+    CountReturned(result.value->size() - before);
+  }
+
+  void Run(const ChangeFieldsOp& op, OpResult& result) {
+    const Row row = Peek(op.key);
+    const FieldList fields = op.list();
+    const bool sets = !op.removes && fields.begin() != fields.end();
+    if (!row.value && !sets) return;
+    OpenValue* const collection = OpenCollection(op.key, row, op.type());
+    if (collection == nullptr) {
+      result = {.status = OpStatus::kWrongType, .version = row.version, .expiry_ms = row.expiry_ms};
+      return;
+    }
+    for (const CollectionField& field : fields)
+      result.number +=
+          (op.removes ? collection->Remove(field.name) : collection->Set(field)) ? 1 : 0;
+    if (collection->field_count() == 0) return Erase(op.key);
+    if (result.number > 0 || (sets && !op.is_set)) WriteOpen(op.key, *collection, row.expiry_ms);
+  }
+
+  void Run(const RenameOp& op, OpResult& result) {
+    const Row row = Find(op.key);
+    if (!row.value) result.status = OpStatus::kNotFound;
+    if (!row.value || op.to == op.key) return;
+    TxnWrite write{.computed = std::string(row.bytes()), .expiry_ms = row.expiry_ms};
+    Measure(op.to);
+    effect_.writes[op.to] = std::move(write);
+    Erase(op.key);
+  }
+
+  // Counts the lookup. An absent key gets an empty collection. nullptr: the value has another type.
+  OpenValue* OpenCollection(std::string_view key, const Row& row, CollectionType type) {
+    if (row.open != nullptr && row.open->type() == type) {
+      if (effect_.open.Use(key)) CountLookup(row);
+      return row.open;
+    }
+    CountLookup(row);
+    if (row.open != nullptr && row.open->type()) return nullptr;
+    const std::optional<Collection> parsed =
+        row.value ? Collection::Parse(row.bytes()) : Collection(type);
+    if (!parsed || parsed->type() != type) return nullptr;
+    OpenValue& value =
+        effect_.open.Open(key, OpenValue(*parsed, context_.version.ord ^ context_.clock.now_ms));
+    if (row.write != nullptr) {
+      row.write->given.reset();
+      row.write->computed.reset();
+      row.write->open = &value;
+    }
+    return &value;
+  }
+
+  void WriteOpen(std::string_view key, OpenValue& value, std::uint64_t expiry_ms) {
+    is_too_big_ |= value.size() > context_.sizes.max_value_bytes;
+    effect_.writes[key] = {.open = &value, .expiry_ms = expiry_ms};
+  }
+
   std::uint64_t CountKeys(std::string_view from, std::string_view to) {
     std::uint64_t count = 0;
     for (auto key = FirstKey(from, to); key; key = NextKey(*key, to), ++count) Visit(*key);
@@ -197,7 +327,7 @@ class TxnEvaluator {
   }
 
   bool Holds(const TxnCompare& compare) {
-    const TxnRow row = compare.test == TxnCompare::Test::kKeyCount ? TxnRow{} : Find(compare.key);
+    const Row row = compare.test == TxnCompare::Test::kKeyCount ? Row{} : Find(compare.key);
     switch (compare.test) {
       case TxnCompare::Test::kAbsent:
         return !row.value;
@@ -208,7 +338,7 @@ class TxnEvaluator {
         return Relates(compare.relation, is_own ? context_.version : row.version, compare.version);
       }
       case TxnCompare::Test::kValue:
-        return row.value && Relates(compare.relation, *row.value, compare.value);
+        return row.value && Relates(compare.relation, row.bytes(), compare.value);
       case TxnCompare::Test::kUnchanged:
         return !effect_.writes.contains(compare.key) && row.version == compare.version &&
                row.expiry_ms == compare.number;
@@ -226,17 +356,28 @@ class TxnEvaluator {
     return ttl.has_time() && IsOver(expiry_ms, context_.clock.now_ms);
   }
 
-  // The row as the transaction sees it now.
-  TxnRow Find(std::string_view key) {
-    const auto written = effect_.writes.find(key);
-    if (written != effect_.writes.end())
-      return {.value = written->second.value(), .expiry_ms = written->second.expiry_ms};
+  Row WithOpenValue(std::string_view key, const TxnRow& stored) {
+    return {stored, stored.value && !effect_.open.empty() ? effect_.open.Find(key) : nullptr};
+  }
+
+  // It does not count towards the limits.
+  Row Peek(std::string_view key) {
+    if (const auto written = effect_.writes.find(key); written != effect_.writes.end()) {
+      TxnWrite& write = written->second;
+      return {{.value = write.value_or_placeholder(), .expiry_ms = write.expiry_ms},
+              write.open,
+              &write};
+    }
     if (has_failed()) return {};
     const absl::StatusOr<TxnRow> row = source_.Find(key);
     if (!row.ok()) failure_ = row.status();
-    if (!row.ok() || !row->value) return {};
-    CountRead(row->value->size());
-    return *row;
+    return row.ok() && row->value ? WithOpenValue(key, *row) : Row{};
+  }
+
+  Row Find(std::string_view key) {
+    const Row row = Peek(key);
+    CountLookup(row);
+    return row;
   }
 
   // It counts towards the limits as `Find` does.
@@ -245,8 +386,12 @@ class TxnEvaluator {
     const absl::StatusOr<TxnRowSize> row = source_.Measure(key);
     if (!row.ok()) failure_ = row.status();
     if (!row.ok() || !row->value_bytes) return {};
-    CountRead(*row->value_bytes);
+    CountRead(*row->value_bytes + (effect_.open.empty() ? 0 : effect_.open.WithheldBytesOf(key)));
     return *row;
+  }
+
+  void CountLookup(const Row& row) {
+    if (row.write == nullptr) CountRead(row.size());
   }
 
   void CountRead(std::size_t bytes) {
@@ -256,7 +401,7 @@ class TxnEvaluator {
 
   void CountVisit() { is_too_big_ |= ++visited_ > context_.sizes.max_batch_operations; }
 
-  TxnRow Visit(std::string_view key) {
+  Row Visit(std::string_view key) {
     CountVisit();
     return Find(key);
   }
@@ -267,7 +412,7 @@ class TxnEvaluator {
     if (has_failed()) return std::nullopt;
     for (auto own = effect_.writes.lower_bound(from); own != effect_.writes.end(); ++own) {
       if (stored ? own->first > *stored : !to.empty() && own->first >= to) break;
-      if (own->second.value()) return own->first;
+      if (own->second.value_or_placeholder()) return own->first;
     }
     return stored;
   }
@@ -285,15 +430,6 @@ class TxnEvaluator {
     return std::nullopt;
   }
 
-  // A write of the row as it is, whose value can be changed in place: repeated updates copy it only once.
-  TxnWrite& Rewrite(std::string_view key, const TxnRow& row) {
-    const auto written = effect_.writes.find(key);
-    if (written != effect_.writes.end() && written->second.computed) return written->second;
-    TxnWrite write{.computed = std::string(row.value.value_or("")),
-                   .expiry_ms = row.expiry_ms,
-                   .is_only_expiry = written == effect_.writes.end()};
-    return effect_.writes[key] = std::move(write);
-  }
   void Erase(std::string_view key) { effect_.writes[key] = {}; }
 
   void CountReturned(std::size_t bytes) {
@@ -311,11 +447,42 @@ class TxnEvaluator {
   TxnEffect& effect_;
   absl::Status failure_;
   bool is_too_big_ = false;
+  bool is_lone_operation_ = false;
   std::size_t visited_ = 0;
   std::uint64_t to_skip_ = 0;
 };
 
+class OneRow final : public TxnSource {
+ public:
+  explicit OneRow(const TxnRow& row) : row_(row) {}
+
+  absl::StatusOr<TxnRow> Find(std::string_view /*key*/) override { return row_; }
+  absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view /*from*/,
+                                                           std::string_view /*to*/) override {
+    UNREACHABLE("a get has no range");
+  }
+  std::uint64_t StoredKeys() const override { UNREACHABLE("a get counts nothing"); }
+
+ private:
+  const TxnRow& row_;
+};
+
 }  // namespace
+
+void TxnEffect::Commit(StoredAs stored, const SizeLimits& sizes) {
+  if (!open.empty()) {
+    for (const auto& [key, write] : writes) {
+      if (write.open == nullptr) {
+        open.Close(key);
+      } else if (stored == StoredAs::kValueOrPlaceholder) {
+        open.Withhold(key);
+      }
+    }
+    REQUIRE(stored == StoredAs::kValueOrPlaceholder || open.withheld_bytes() == 0);
+    open.Commit(sizes.max_batch_bytes);
+  }
+  writes.clear();
+}
 
 TxnWrite& TxnWrites::operator[](std::string_view key) {
   if (spare_.empty() || !empty()) return map::operator[](key);
@@ -345,6 +512,16 @@ absl::Status TxnSource::ForEach(std::string_view from, std::string_view to, std:
 absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,
                       TxnEffect& effect) {
   return TxnEvaluator(context, source, effect).Run(txn);
+}
+
+std::optional<OpResult> EvaluateGet(const TxnOp& get, const TxnRow& row,
+                                    const TxnContext& context) {
+  OneRow source(row);
+  TxnEffect effect;
+  if (!Evaluate({.compares = {}, .then = {get}, .otherwise = {}}, context, source, effect).ok() ||
+      effect.result.status != ReplyStatus::kOk)
+    return std::nullopt;
+  return std::move(effect.result.results.front());
 }
 
 }  // namespace quorate

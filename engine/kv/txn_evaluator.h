@@ -1,12 +1,14 @@
 // engine/kv/txn_evaluator.h — what each operation of a transaction does. This is the only implementation.
 //
 // Model: evaluates one transaction over a read-only source of rows, and returns its results and its writes. The caller
-//   applies the writes: to the state of a strong namespace, to an origin's log, or as a conditional batch.
+//   applies the writes: to the state of a strong namespace, to an origin's log, or as a conditional batch. It then commits
+//   the effect, which keeps values open for the next transactions on that source (open_rows.h).
 // Limits: besides those of `TxnSummary::Exceeds`, a transaction is kTooBig if it
 //   * makes a value longer than max_value_bytes;
 //   * visits more than max_batch_operations keys in ranges;
 //   * looks up more than kTxnReadFactor times max_batch_bytes of stored values. Each compare, each operation on a key and
-//     each key visited in a range is one lookup, which is free if the transaction has written that key;
+//     each key visited in a range is one lookup, which is free if the transaction has written that key. A lookup by
+//     GetFieldsOp or ChangeFieldsOp is also free if an earlier one of those has found a collection of its type there;
 //   * returns more bytes of values and range keys than `reply_space`.
 // Errors: a status from the source.
 #pragma once
@@ -19,6 +21,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "engine/kv/open_rows.h"
 #include "engine/kv/txn.h"
 
 namespace quorate {
@@ -66,13 +69,22 @@ class TxnSource {
 struct TxnWrite {
   std::optional<std::string_view> given = {};  // by the transaction
   std::optional<std::string> computed = {};    // instead
+  OpenValue* open = nullptr;                   // likewise
   std::uint64_t expiry_ms = 0;
   bool is_only_expiry = false;  // the value is still the source's
   std::int64_t lease = 0;
 
   // nullopt: a delete, possibly of an absent key.
   std::optional<std::string_view> value() const {
+    return open != nullptr ? open->bytes() : value_or_placeholder();
+  }
+  // These two do not encode an open value.
+  std::optional<std::string_view> value_or_placeholder() const {
+    if (open != nullptr) return "";
     return computed ? std::optional<std::string_view>(*computed) : given;
+  }
+  std::size_t size() const {
+    return open != nullptr ? open->size() : value_or_placeholder().value_or("").size();
   }
 };
 
@@ -88,6 +100,9 @@ class TxnWrites : private std::map<std::string_view, TxnWrite> {
   node_type spare_;
 };
 
+// What the caller has stored for each write.
+enum class StoredAs : std::uint8_t { kValue, kValueOrPlaceholder };
+
 struct TxnEffect {
   TxnResult result;  // without its revision
   TxnWrites writes;
@@ -97,9 +112,13 @@ struct TxnEffect {
   BatchOp batch;                   // likewise
   bool deletes_range = false;      // even an empty one
   std::string spare_value;         // memory for the next value that a get returns
+  OpenRows open;
 
-  // Keeps the allocated memory.
+  // The source has the writes now. They are cleared, and views of their values end.
+  void Commit(StoredAs stored, const SizeLimits& sizes);
+  // Undoes what was not committed. Keeps the allocated memory.
   void Reset(ReplyStatus status) {
+    if (!open.empty()) open.Rollback();
     result.status = status;
     if (!result.results.empty()) {
       if (std::optional<std::string>& value = result.results.front().value)
@@ -114,8 +133,10 @@ struct TxnEffect {
   }
 };
 
-// Overwrites `effect`. Requires: the transaction's summary does not exceed `context.sizes`.
+// Overwrites `effect`, except for its open values. Requires: the transaction's summary does not exceed `context.sizes`.
 absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,
                       TxnEffect& effect);
+// The result of a GetOp or GetFieldsOp whose key has this row. nullopt: it is too big.
+std::optional<OpResult> EvaluateGet(const TxnOp& get, const TxnRow& row, const TxnContext& context);
 
 }  // namespace quorate

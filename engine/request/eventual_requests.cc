@@ -11,17 +11,20 @@
 namespace quorate {
 namespace {
 
-// Whether an eventual namespace takes a batch, and whether it then refreshes an expiry time.
+// Whether an eventual namespace takes a batch, and whether it then repeats a stored value.
 enum class Mergeable : std::uint8_t { kNo, kYes, kWithRefresh };
 
-Mergeable MergeableAs(std::string_view command) {
+Mergeable MergeableAs(const ClientRequest& request, const Catalogue& catalogue) {
   TxnBatch batch;
-  if (!DecodeTxnBatch(TxnBatchOf(command).value_or(""), batch)) return Mergeable::kNo;
+  if (!DecodeTxnBatch(TxnBatchOf(request.payload.bytes()).value_or(""), batch))
+    return Mergeable::kNo;
   Mergeable mergeable = Mergeable::kNo;
   for (const Txn& txn : batch.txns) {
     const TxnSummary summary = Summarize(txn);
     if (summary.only_gets) continue;
-    if (!summary.is_mergeable) return Mergeable::kNo;
+    if (!summary.is_mergeable ||
+        (summary.hash_writes > 0 && !catalogue.HasLwwHashes(request.group)))
+      return Mergeable::kNo;
     mergeable =
         std::max(mergeable, summary.refreshes > 0 ? Mergeable::kWithRefresh : Mergeable::kYes);
   }
@@ -53,7 +56,7 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
       break;
   }
   if (request.copies == Copies()) return Refusal::kMalformed;
-  mergeable = MergeableAs(request.payload.bytes());
+  mergeable = MergeableAs(request, context.catalogue);
   if (mergeable == Mergeable::kNo) return Refusal::kWrongMode;
   if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
     return Refusal::kNoSpace;

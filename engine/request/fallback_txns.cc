@@ -28,19 +28,25 @@ Payload FallbackReplyOf(const std::vector<TxnResult>& results) {
       ReplyWriter(status, results.back().revision, encoded.size()).FinishWithResults(encoded));
 }
 
-// Corrects the state machine's result.
-void ShowInFallback(const FallbackView& view, const GetOp& get, OpResult& result) {
-  const std::optional<EventualWrite> own = view.overlay.Find(get.key);
-  if (!own) {
-    if (IsOver(result.expiry_ms, view.stored_ms)) result = {OpStatus::kNotFound};
-    return;
-  }
-  if (!own->value || IsOver(own->expiry_ms, view.overlay_ms)) {
+// Corrects the state machine's result of a GetOp or GetFieldsOp. false: it is too big.
+bool ShowInFallback(const FallbackView& view, const TxnOp& get, OpResult& result) {
+  const auto* const of_value = std::get_if<GetOp>(&get);
+  const std::optional<EventualWrite> own =
+      view.overlay.Find(of_value != nullptr ? of_value->key : std::get<GetFieldsOp>(get).key);
+  if (own ? !own->value || IsOver(own->expiry_ms, view.overlay_ms)
+          : IsOver(result.expiry_ms, view.stored_ms)) {
     result = {OpStatus::kNotFound};
-    return;
+    return true;
   }
-  result = {OpStatus::kOk, std::ssize(*own->value), own->replaced, own->expiry_ms};
-  if (get.with_value) result.value = *own->value;
+  if (!own) return true;
+  TxnContext context = ContextOf({}, {}, view.limits.txn_sizes(), view.limits);
+  // The caller limits whole values.
+  if (of_value != nullptr) context.reply_space = context.sizes.max_batch_bytes = kMostValueBytes;
+  std::optional<OpResult> shown =
+      EvaluateGet(get, {own->value, own->replaced, own->expiry_ms}, context);
+  if (!shown) return false;
+  result = *std::move(shown);
+  return true;
 }
 
 // Each key of the batch, and whether its value is needed.
@@ -69,7 +75,7 @@ class FallbackBatchRows final : public TxnSource {
     auto result = stored.begin();
     for (const auto& [key, needs_value] : KeysOfFallbackBatch(batch)) {
       Row& row = rows_[key] = {*std::make_move_iterator(result++)};
-      ShowInFallback(view, {key, needs_value}, row.shown);
+      ShowInFallback(view, GetOp{key, needs_value}, row.shown);
       const std::optional<EventualWrite> own = view.overlay.Find(key);
       row.is_new = !own && row.shown.status != OpStatus::kOk;
       row.refreshes = own ? own->value_version : row.shown.version;
@@ -90,11 +96,17 @@ class FallbackBatchRows final : public TxnSource {
 
   void Write(std::string_view key, const TxnWrite& write, const Version& base) {
     Row& row = rows_.at(key);
-    row.shown = {write.value() ? OpStatus::kOk : OpStatus::kNotFound, 0, base, write.expiry_ms,
-                 std::optional<std::string>(write.value())};
+    const std::optional<std::string_view> value = write.value_or_placeholder();
+    row.shown = {value ? OpStatus::kOk : OpStatus::kNotFound, 0, base, write.expiry_ms,
+                 std::optional<std::string>(value)};
     row.is_written = true;
-    if (!write.value()) row.is_new = false;
+    if (!value) row.is_new = false;
     if (!write.is_only_expiry) row.refreshes = {};
+  }
+  void ReplacePlaceholders(OpenRows& open) {
+    open.Release([this](std::string_view key, std::string_view value) {
+      rows_.at(key).shown.value = value;
+    });
   }
   const std::map<std::string_view, Row>& rows() const { return rows_; }
 
@@ -132,9 +144,9 @@ Payload ReadInFallback(const FallbackView& view, const TxnBatch& batch, const Pa
     std::vector<OpResult>& rows = results[next].results;
     std::size_t bytes = 0;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-      ShowInFallback(view, std::get<GetOp>(batch.txns[next].then[i]), rows[i]);
+      const bool fits = ShowInFallback(view, batch.txns[next].then[i], rows[i]);
       if (const std::optional<std::string>& value = rows[i].value) bytes += value->size();
-      if (rows.size() == 1 || bytes <= kTxnReplyFactor * limits.max_txn_bytes) continue;
+      if (fits && (rows.size() == 1 || bytes <= kTxnReplyFactor * limits.max_txn_bytes)) continue;
       results[next].status = ReplyStatus::kTooBig;
       rows.clear();
     }
@@ -157,9 +169,12 @@ std::optional<FallbackEffect> WriteInFallback(const FallbackView& view, const Tx
         effect.result.status != ReplyStatus::kOk)
       return std::nullopt;
     for (const auto& [key, write] : effect.writes) rows.Write(key, write, base);
+    effect.Commit(StoredAs::kValueOrPlaceholder, context.sizes);
     context.reply_space -= effect.reply_bytes;
     results.emplace_back(effect.result).revision = query.front().revision;
   }
+  SOMETIMES(effect.open.withheld_bytes() > 0, "fallback.hash_written");
+  rows.ReplacePlaceholders(effect.open);
   FallbackEffect done{{}, FallbackReplyOf(results)};
   EventualWrites writes;
   std::size_t value_bytes = 0;

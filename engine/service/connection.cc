@@ -96,20 +96,34 @@ Footprint FootprintOf(const Request& request) {
 }
 
 // The operations of a run are alike in all that decides how a transaction is sent, or whether it is refused.
-enum class RunKind : std::uint8_t { kNone, kGets, kPuts, kExpiringPuts, kDeletes };
+enum class RunKind : std::uint8_t {
+  kNone,
+  kGets,
+  kFieldGets,
+  kPuts,
+  kExpiringPuts,
+  kDeletes,
+  kFieldChanges
+};
 struct RunMember {
   RunKind kind = RunKind::kNone;
   std::string_view key = {};
   std::size_t value_bytes = 0;
   bool returns_value = false;
+  std::size_t field_bytes = 0;
 };
 
 RunMember RunMemberOf(const TxnOp& op) {
   if (const auto* const get = std::get_if<GetOp>(&op))
-    return {RunKind::kGets, get->key, 0, get->with_value};
-  if (const auto* const erase = std::get_if<DeleteOp>(&op)) return {RunKind::kDeletes, erase->key};
+    return {get->needs_string ? RunKind::kNone : RunKind::kGets, get->key, 0, get->with_value};
+  if (const auto* const erase = std::get_if<DeleteOp>(&op))
+    return {erase->needs_string ? RunKind::kNone : RunKind::kDeletes, erase->key};
+  if (const auto* const get = std::get_if<GetFieldsOp>(&op))
+    return {RunKind::kFieldGets, get->key, 0, !get->names.empty(), get->names.size()};
+  if (const auto* const change = std::get_if<ChangeFieldsOp>(&op))
+    return {RunKind::kFieldChanges, change->key, 0, false, change->fields.size()};
   const auto* const put = std::get_if<PutOp>(&op);
-  if (put == nullptr || put->ttl.kind == Ttl::Kind::kKeep) return {};
+  if (put == nullptr || put->ttl.kind == Ttl::Kind::kKeep || put->needs_string) return {};
   return {put->ttl.has_time() ? RunKind::kExpiringPuts : RunKind::kPuts, put->key,
           put->value.size()};
 }
@@ -177,7 +191,7 @@ bool Connection::Extend(const TxnOp& op, const Options& options) {
     return false;
   TxnSummary& summary = slot.summary;
   const SizeLimits sizes = options.kv.txn_sizes();
-  const std::size_t bytes = member.key.size() + member.value_bytes;
+  const std::size_t bytes = member.key.size() + member.value_bytes + member.field_bytes;
   const std::size_t longest_key = std::max(summary.longest_key, member.key.size());
   const std::size_t longest_value = std::max(summary.longest_value, member.value_bytes);
   if (slot.txns >= std::min({Footprint::kMaxKeys, limits_.max_batch_txns,
@@ -186,6 +200,14 @@ bool Connection::Extend(const TxnOp& op, const Options& options) {
           std::min({limits_.max_batch_bytes, options.large_write_bytes, sizes.max_batch_bytes}) ||
       longest_key > sizes.max_key_bytes || longest_value > sizes.max_value_bytes)
     return false;
+  if (member.kind == RunKind::kFieldChanges) {
+    // An origin entry has the whole value of each key.
+    const bool is_new_key = member.key != RunMemberOf(execute.txn->then.back()).key;
+    if (is_new_key && summary.refreshes >= sizes.max_batch_bytes / sizes.max_value_bytes)
+      return false;
+    summary.refreshes += is_new_key ? 1 : 0;
+    ++summary.hash_writes;
+  }
   execute.txn.AddOneOfMany(op, bytes);
   summary.operations = ++slot.txns;
   summary.bytes += bytes;
@@ -233,8 +255,11 @@ std::optional<Result> Connection::TakeResult() {
 void Connection::Start(const Context& context, SharedParts& parts) {
   claimed_until_ = kNever;
   may_extend_ = false;
+  const std::uint64_t first_started = next_;
   for (; next_ < first_ + slots_.size(); ++next_) {
-    if (finished_ < sequence_end_ || StartsSequence(context, parts.sequences)) break;
+    if (finished_ < std::max(sequence_end_, ahead_from_) ||
+        StartsSequence(context, parts.sequences))
+      break;
     // Whether a transaction waits for a drain depends on its own key.
     if (SlotOf(next_).txns > 1 && KeyPathOf(context, SlotOf(next_)).kind == KeyPath::Kind::kWait)
       SplitNextRun();
@@ -242,6 +267,9 @@ void Connection::Start(const Context& context, SharedParts& parts) {
     if (!TryStart(context, parts, slot)) break;
     queued_bytes_ -= slot.request_bytes;
   }
+  if (next_ > first_started && std::holds_alternative<RunProcedure>(SlotOf(next_ - 1).request) &&
+      !SlotOf(next_ - 1).is_finished())
+    StartAhead(context, parts.procedures);
   batching_in_.reset();
   queuing_in_.reset();
   SendReads(context, parts.reads);
@@ -303,6 +331,11 @@ void Connection::Rewind(std::uint64_t number, ResultSink::Restart restart) {
 }
 
 bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot) {
+  if (std::exchange(slot.is_ahead, false) && slot.early_result != nullptr) {
+    SOMETIMES(true, "procedure.finished_ahead");
+    FinishNext(context, std::move(*std::exchange(slot.early_result, nullptr)));
+    return true;
+  }
   if (!slot.is_checked && UsesWatches(slot.request) && watches_.is_reading()) return false;
   // The restore may just have ended at another node, so the first such request waits a little.
   if (IsLockedOut(context.replica().catalogue(), slot)) {
@@ -410,15 +443,52 @@ bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, S
   if (!HasSpaceForValues(1, reply_bytes) || !IsUnblocked(slot)) return false;
   returned_values_ += slot.values_returned = 1;
   queuing_in_ = slot.scope;
-  const GroupId group = slot.scope.group;
-  parts.procedures.Add(slot.scope,
-                       {.ticket = {id_, next_},
-                        .procedure = std::get<RunProcedure>(slot.request).procedure,
-                        .compares = std::move(slot.compares),
-                        .since = context.now.mono,
-                        .acknowledged = context.acknowledged.Of(group)},
-                       tokens_.LatestOf(group));
+  AddProcedure(context, parts.procedures, next_, std::nullopt);
   return true;
+}
+
+// They need no space for their replies: all that finish are in one round, which is limited in bytes.
+void Connection::StartAhead(const Context& context, Procedures& procedures) {
+  const Scope& scope = SlotOf(next_ - 1).scope;
+  if (scope.reads_stale) return;
+  const std::uint64_t end = first_ + slots_.size();
+  KeyLocks all_passed;
+  PassedRequests passed;
+  std::size_t started = 0;
+  for (std::uint64_t number = next_; number < end && started < limits_.max_batch_txns; ++number) {
+    Slot& slot = SlotOf(number);
+    if (slot.scope.group != scope.group || UsesWatches(slot.request)) return;
+    if (const auto* const run = std::get_if<RunProcedure>(&slot.request)) {
+      if (slot.scope != scope || slot.early_result != nullptr ||
+          KeyPathOf(context, slot).kind != KeyPath::Kind::kUsual ||
+          !all_passed.Allows(run->procedure->footprint()))
+        return;
+      slot.is_ahead = true;
+      ahead_from_ = next_;
+      ++started;
+      AddProcedure(context, procedures, number, std::exchange(passed, {}));
+    } else if (std::holds_alternative<Execute>(slot.request) && !slot.footprint.covers_all_keys) {
+      all_passed.Add({.writes = true, .keys = slot.footprint.keys});
+      passed.keys.Join(slot.footprint);
+      passed.has_read |= !slot.footprint.writes;
+    } else {
+      return;
+    }
+  }
+}
+
+void Connection::AddProcedure(const Context& context, Procedures& procedures, std::uint64_t number,
+                              std::optional<PassedRequests> passed) {
+  Slot& slot = SlotOf(number);
+  const GroupId group = slot.scope.group;
+  procedures.Add(slot.scope,
+                 {.ticket = {id_, number},
+                  .procedure = std::get<RunProcedure>(slot.request).procedure,
+                  .compares = std::move(slot.compares),
+                  .since = context.now.mono,
+                  .acknowledged = context.acknowledged.Of(group),
+                  .passed = std::move(passed)},
+                 tokens_.LatestOf(group));
 }
 
 // A write cannot be deferred once it is sent, so the space for its values is checked before.
@@ -463,6 +533,7 @@ std::optional<Result> Connection::ResultWithoutEngine(const Context& context, Sl
   if (summary.operations == 0) return Result{.outcome = Done().outcome, .body = TxnResult{}};
   if (summary.is_history && slot.scope.required_mode != Mode::kStrong)
     return NotApplied(Refusal::kWrongMode, Failure::kOptionsNeedMode);
+  if (summary.writes && !MayLog(context, summary)) return NotApplied(Refusal::kMalformed);
   return summary.writes ? CheckWrite(context, slot.scope, *execute) : std::nullopt;
 }
 
@@ -552,6 +623,11 @@ void Connection::Finish(const Replica& replica, std::uint64_t number, Result&& r
   Slot& slot = SlotOf(number);
   const std::size_t txns = result.txns;
   REQUIRE(txns >= 1 && txns <= slot.txns);
+  if (slot.is_ahead) {
+    INVARIANT(slot.early_result == nullptr);
+    slot.early_result = std::make_unique<Result>(std::move(result));
+    return;
+  }
   // This node may have learned of the restore only while the read waited for the replica.
   if (!slot.footprint.writes && IsLockedOut(catalogue, slot)) result = LockedOut();
   result.txns = txns;

@@ -3,6 +3,8 @@
 // Model: requests start in order, and their results are taken in order. A request waits while an earlier one that conflicts
 //   with it is in flight (key_locks.h), so it sees the effects of all earlier requests and of no later one. Consecutive
 //   writes that share a batch do not wait for each other, because a batch runs in order. Nor do consecutive procedures.
+//   A procedure may use any key, so all else waits for it. The connection's later procedures then start *ahead* of the waiting
+//   transactions. Such a run counts only if it has used none of their keys (round.h); otherwise it starts again in its turn.
 //   Once a read and a write have had to wait for each other, the next transactions go as a sequence (sequences.h).
 //   A run (api/service.h) is one request here. It is finished once all its transactions have a result.
 // Limits: see `Limits`. The caller stops submitting while the connection is full.
@@ -10,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 
 #include <map>
@@ -105,7 +108,9 @@ class Connection final : public ConnectionView {
     OwnedTxn compares;                // of the watched keys, for a procedure
     ClaimWait claim_wait;
     bool holds_locks = false;
-    std::size_t txns = 1;  // that have no result yet
+    bool is_ahead = false;
+    std::unique_ptr<Result> early_result;  // of a start ahead; it counts once its turn has come
+    std::size_t txns = 1;                  // that have no result yet
     absl::InlinedVector<HeldResult, 1> results;
     std::size_t taken = 0;  // of these
 
@@ -145,6 +150,10 @@ class Connection final : public ConnectionView {
   bool TryRefuse(const Context& context, const Slot& slot, KeyPath path);
   bool TryStartWrite(const Context& context, SharedParts& parts, Slot& slot);
   bool TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot);
+  // Requires: the request before the next one is a procedure that has just started.
+  void StartAhead(const Context& context, Procedures& procedures);
+  void AddProcedure(const Context& context, Procedures& procedures, std::uint64_t number,
+                    std::optional<PassedRequests> passed);
   bool HasSpaceForValues(std::size_t values, std::size_t value_bytes) const;
   bool IsUnblocked(const Slot& slot);
   void LockStarted();
@@ -165,6 +174,7 @@ class Connection final : public ConnectionView {
   std::uint64_t next_ = 0;          // of the first request that has not started
   std::uint64_t finished_ = 0;      // how many have a result
   std::uint64_t sequence_end_ = 0;  // after the last request that started in a sequence
+  std::uint64_t ahead_from_ = 0;    // the next request when procedures last started ahead
   std::size_t untaken_txns_ = 0;
   bool may_extend_ = false;  // the last request is new, and may become a run
   bool has_dependent_requests_ = false;

@@ -6,11 +6,12 @@
 namespace quorate::service {
 namespace {
 
-bool MayUseFallback(const Execute& execute) {
+bool MayUseFallback(const Catalogue& catalogue, GroupId group, const Execute& execute) {
   return (execute.consistency == Consistency::kDefault ||
           execute.consistency == Consistency::kLocal) &&
          execute.max_lag == Duration() && execute.copies == kOneCopy && !execute.request_id &&
-         IsPlain(*execute.txn);
+         IsPlain(*execute.txn) &&
+         (catalogue.HasLwwHashes(group) || Summarize(*execute.txn).hash_writes == 0);
 }
 
 // A range or a procedure can use any key.
@@ -51,7 +52,8 @@ KeyPath ChooseKeyPath(const Context& context, const Scope& scope, const Request&
   switch (scope.required_mode ? FallbackPhase::kOff
                               : replica.fallback().StatusOf(scope.group).phase) {
     case FallbackPhase::kActive:
-      if (may_fall_back && execute != nullptr && MayUseFallback(*execute))
+      if (may_fall_back && execute != nullptr &&
+          MayUseFallback(replica.catalogue(), scope.group, *execute))
         return {KeyPath::Kind::kFallback};
       return {KeyPath::Kind::kRefused, Refusal::kNeedsQuorum};
     case FallbackPhase::kDraining:

@@ -101,6 +101,7 @@ class HostView final : public NodeView {
   }
   bool IsDropped(GroupId group) const override { return catalogue().IsGone(group); }
   bool IsRestoring(GroupId group) const override { return catalogue().restores().contains(group); }
+  bool HasLwwHashes(GroupId group) const override { return catalogue().HasLwwHashes(group); }
 
   std::vector<GroupId> Groups() const override {
     std::vector<GroupId> all;

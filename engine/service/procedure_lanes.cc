@@ -65,7 +65,9 @@ void ProcedureLanes::PopWhile(absl::FunctionRef<bool(const PendingProcedure&)> r
   firsts.reserve(lanes_.size());
   for (const auto& lane : lanes_) firsts.push_back(&lane.second.front());
   for (const PendingProcedure* first : firsts) {
-    while (first != nullptr && removes(*first)) first = Pop(first->ticket.connection);
+    const ConnectionId connection = first->ticket.connection;
+    while (first != nullptr && !first->passed && removes(*first)) first = Pop(connection);
+    if (first != nullptr && first->passed) Erase(connection);
   }
 }
 

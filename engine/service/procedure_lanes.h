@@ -3,6 +3,8 @@
 // Model: each connection has a *lane*, whose procedures finish in order. A lane that has had its turn goes to the back,
 //   and one whose first procedure has to wait is passed over. Lanes that begin with a slow procedure have an order of
 //   their own.
+//   A procedure that has started *ahead* (connection.h) is never the first of its lane. Unless it finishes in one round with
+//   the procedure before it, it is withdrawn without a result, and so are those after it.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -26,9 +28,10 @@ enum class Pace : std::uint8_t { kQuick, kSlow };
 struct PendingProcedure {
   Ticket ticket;
   std::shared_ptr<Procedure> procedure;
-  OwnedTxn compares;   // of watched keys
-  MonoTime since;      // its timeout counts from then
-  Index acknowledged;  // by this node, when it started
+  OwnedTxn compares;                          // of watched keys
+  MonoTime since;                             // its timeout counts from then
+  Index acknowledged;                         // by this node, when it started
+  std::optional<PassedRequests> passed = {};  // if it has started ahead
   std::uint64_t arrival = 0;
   // What its earlier runs have shown:
   Footprint footprint = {};  // before the first one, as declared
@@ -52,7 +55,7 @@ class ProcedureLanes {
   void MoveToBack(ConnectionId connection);
   // Removes the lane's first procedure, and moves the lane to the back. Returns its next one, or nullptr.
   PendingProcedure* Pop(ConnectionId connection);
-  // Removes the first procedures of each lane, for as long as `removes` returns true.
+  // Removes the first procedures of each lane, for as long as `removes` returns true. It withdraws those that are ahead.
   void PopWhile(absl::FunctionRef<bool(const PendingProcedure&)> removes);
   void Erase(ConnectionId connection);
 

@@ -112,7 +112,7 @@ std::shared_ptr<Round> ProcedureQueue::StartRound(const Context& context, const 
   std::vector<Round::Member> members;
   members.reserve(members_.size());
   for (const PendingProcedure* const one : members_)
-    members.push_back({one->procedure, one->compares});
+    members.push_back({one->procedure, one->compares, one->passed ? &*one->passed : nullptr});
   members.front().may_be_preempted = pace == Pace::kQuick && node_lanes > 1;
   round_ = std::make_shared<Round>(
       id_, std::move(members),
@@ -199,6 +199,11 @@ bool ProcedureQueue::IsVoid(const Context& context) {
       last.needs_pin = true;
       lanes_.MoveToBack(last.ticket.connection);
       return true;
+  }
+  if (round_->members().back().depends_on_passed) {
+    SOMETIMES(true, "procedure.depended_on_passed");
+    last.runs_alone = true;
+    return true;
   }
   const bool has_writes = workspace.has_writes();
   const bool needs_clock = !was_clock_verified_ && workspace.sets_expiry();
@@ -379,6 +384,10 @@ void ProcedureQueue::Finish(const Context& context, const Result& result) {
     context.Finish(ticket, std::move(own));
     PendingProcedure* const next = lanes_.Pop(ticket.connection);
     if (next == nullptr) continue;
+    if (next->passed && (i + 1 == members_.size() || members_[i + 1] != next)) {
+      lanes_.Erase(ticket.connection);
+      continue;
+    }
     if (result.is_done()) next->since = context.now.mono;
     if (!result.is_done()) timeout_at_ = context.now.mono;
   }

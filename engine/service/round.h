@@ -14,14 +14,22 @@
 
 namespace quorate::service {
 
+// The requests that a procedure has passed since the one before it on its connection. They start after it has finished.
+struct PassedRequests {
+  Footprint keys = {.writes = true};
+  bool has_read = false;
+};
+
 class Round {
  public:
   struct Member {
     std::shared_ptr<Procedure> procedure;
-    OwnedTxn compares;  // the procedure runs only if they hold
+    OwnedTxn compares;                       // the procedure runs only if they hold
+    const PassedRequests* passed = nullptr;  // nullptr: it has started in order
     bool may_be_preempted = true;
     bool has_run = false;
     Footprint used = {};
+    bool depends_on_passed = false;  // so this run must not count
   };
 
   // No further procedure starts after this time.

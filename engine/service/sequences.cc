@@ -72,7 +72,7 @@ bool Sequence::Suits(const Context& context, const Execute& execute, const TxnSu
   if (!may_read_ || summary.Exceeds(kv.txn_sizes()) ||
       summary.values_returned > max_values * txns || max_reply_bytes_ > kv.max_txn_bytes)
     return false;
-  if (path_ == WritePath::kLog) return true;
+  if (path_ == WritePath::kLog) return MayLog(context, summary);
   // The entry of an eventual era repeats each value that it refreshes. A row that it writes has no version yet.
   return summary.writes ? summary.is_mergeable && refreshes_ + summary.refreshes <= max_values
                         : summary.only_gets && !execute.shows_versions;

@@ -27,16 +27,18 @@ Workspace::Workspace(const Host& host, GroupId group, const TxnClock& clock, con
 // ---- running -------------------------------------------------------------------------------------------
 
 TxnResult Workspace::Execute(const Txn& txn) {
-  TxnEffect effect;
   CheckTime();
   if (has_failed() || Summarize(txn).Exceeds(context_.sizes) ||
-      !Evaluate(txn, context_, *this, effect).ok())
+      !Evaluate(txn, context_, *this, effect_).ok()) {
+    effect_.Reset(ReplyStatus::kTooBig);
     return {.status = ReplyStatus::kTooBig};
-  for (auto& [key, write] : effect.writes) {
-    if (write.given) write.computed = std::string(*write.given);
+  }
+  for (auto& [key, write] : effect_.writes) {
+    if (!write.computed) write.computed = write.value_or_placeholder();
     SetWritten(key, Content{std::move(write.computed), write.expiry_ms});
   }
-  if (effect.deletes_range && view_.meta().late.is_open() &&
+  effect_.Commit(StoredAs::kValueOrPlaceholder, context_.sizes);
+  if (effect_.deletes_range && view_.meta().late.is_open() &&
       std::ranges::count(range_deleters_, procedure_) == 0)
     range_deleters_.push_back(procedure_);
   const auto is_count = [](const TxnOp& op) { return std::holds_alternative<CountOp>(op); };
@@ -45,10 +47,11 @@ TxnResult Workspace::Execute(const Txn& txn) {
   // A commit compares a count by visiting every row.
   const std::size_t compared = std::max<std::size_t>(rows_.size() + ranges_.size(),
                                                      has_counted_ ? view_.meta().row_count : 0);
-  if (written_bytes_ > context_.sizes.max_batch_bytes ||
-      (written_bytes_ > 0 && compared > context_.sizes.max_batch_operations))
+  const std::size_t written_bytes = written_bytes_ + effect_.open.withheld_bytes();
+  if (written_bytes > context_.sizes.max_batch_bytes ||
+      (written_bytes > 0 && compared > context_.sizes.max_batch_operations))
     Fail(Fault::kTooBig);
-  return std::move(effect.result);
+  return std::exchange(effect_.result, {});
 }
 
 std::optional<Duration> Workspace::TimeLeft() const {
@@ -78,12 +81,16 @@ void Workspace::SetWritten(std::string_view key, std::optional<Content> written)
 }
 
 void Workspace::Rollback() {
+  effect_.open.Clear();
   std::erase(range_deleters_, procedure_);
   for (auto& [key, written] : std::exchange(undo_, {})) SetWritten(key, std::move(written));
   undo_.clear();
 }
 
 Footprint Workspace::Checkpoint() {
+  effect_.open.Release([this](std::string_view key, std::string_view value) {
+    SetWritten(key, Content{std::string(value), rows_.at(key).content().expiry_ms});
+  });
   used_.writes = !undo_.empty() || std::ranges::count(range_deleters_, procedure_) > 0;
   undo_.clear();
   ++procedure_;

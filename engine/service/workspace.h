@@ -101,6 +101,8 @@ class Workspace final : public ProcedureRows, private TxnSource {
 
   ReplicaView view_;
   TxnContext context_;
+  TxnEffect
+      effect_;  // until the next checkpoint, written rows may have placeholders for its open values
   RoundEnvironment* environment_ = nullptr;
   std::list<std::string> keys_;
   absl::btree_map<std::string_view, Row> rows_;

@@ -18,9 +18,17 @@ constexpr std::size_t kTypicalWrites = 16;
 constexpr std::size_t kLengthBytes = 4;  // in front of each transaction of a batch
 
 // Whether it can share a batch without causing the refusal of the others.
-bool IsBatchable(WritePath path, const PendingWrite& write) {
+bool IsBatchable(const Context& context, const WriteOptions& options, WritePath path,
+                 const PendingWrite& write) {
   if (write.is_alone) return false;
-  return path == WritePath::kLog ? !write.summary.has_range : write.summary.is_mergeable;
+  if (path == WritePath::kLog) return !write.summary.has_range;
+  return write.summary.is_mergeable &&
+         (write.summary.hash_writes == 0 ||
+          context.replica().catalogue().HasLwwHashes(options.scope.group));
+}
+
+bool BecomesOriginEntry(const WriteOptions& options, WritePath path) {
+  return path == WritePath::kEventual || options.uses_fallback;
 }
 
 auto FindOpenBatch(auto& batches, const WriteOptions& options) {
@@ -47,8 +55,26 @@ void Writes::WriteBatch::Append(PendingWrite&& write) {
   operations += write.summary.operations;
   values_returned += ValuesReturnedBy(write.summary);
   expected_bytes += write.expected_bytes;
-  refreshes += write.summary.refreshes;
   writes.push_back(std::move(write));
+}
+
+std::size_t Writes::WriteBatch::NewRefreshesOf(const PendingWrite& write,
+                                               const Footprint& footprint) const {
+  if (write.summary.refreshes == 0 || footprint.covers_all_keys) return write.summary.refreshes;
+  const auto is_new = [this](std::uint32_t key) { return !std::ranges::contains(open_keys, key); };
+  return std::min(write.summary.refreshes,
+                  static_cast<std::size_t>(std::ranges::count_if(footprint.keys, is_new)));
+}
+
+void Writes::WriteBatch::CountRefreshes(const PendingWrite& write, const Footprint& footprint) {
+  refreshes += NewRefreshesOf(write, footprint);
+  const auto changes_fields = [](const TxnOp& op) {
+    return std::holds_alternative<ChangeFieldsOp>(op);
+  };
+  if (!std::ranges::all_of(write.txn->then, changes_fields)) return;
+  for (const std::uint32_t key : footprint.keys) {
+    if (!std::ranges::contains(open_keys, key)) open_keys.push_back(key);
+  }
 }
 
 void Writes::WriteBatch::DissolveRuns() {
@@ -78,7 +104,8 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
   if (open == open_.end()) return false;
   const bool starts_version = open->shown != nullptr && open->shown->NeedsNewVersion(footprint);
   const WritePath path = PathOf(context, options);
-  if (!IsBatchable(path, write) || !IsBatchable(path, open->writes.front()) ||
+  if (!IsBatchable(context, options, path, write) ||
+      !IsBatchable(context, options, path, open->writes.front()) ||
       (starts_version && path != WritePath::kLog))
     return false;
   const KvLimits& kv = context.options.kv;
@@ -86,8 +113,8 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
   const std::size_t max_bytes = std::min(context.limits.max_batch_bytes, sizes.max_batch_bytes);
   const std::size_t max_values = kTxnReplyFactor * sizes.max_batch_bytes / kv.max_value_bytes;
   // An origin entry repeats each value that it refreshes.
-  const std::size_t refreshes = path == WritePath::kEventual || options.uses_fallback
-                                    ? open->refreshes + write.summary.refreshes
+  const std::size_t refreshes = BecomesOriginEntry(options, path)
+                                    ? open->refreshes + open->NewRefreshesOf(write, footprint)
                                     : 0;
   return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
          open->txns + write.txns <= context.limits.max_batch_txns &&
@@ -112,6 +139,8 @@ void Writes::Add(const Context& context, const WriteOptions& options, PendingWri
   write.starts_version = open->shown != nullptr && open->shown->NeedsNewVersion(footprint);
   SOMETIMES(write.starts_version, "service.new_version_in_batch");
   if (write.starts_version) open->shown.reset();
+  if (write.summary.refreshes > 0 && BecomesOriginEntry(options, PathOf(context, options)))
+    open->CountRefreshes(write, footprint);
   open->Append(std::move(write));
 }
 

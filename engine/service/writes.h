@@ -50,6 +50,11 @@ inline std::size_t ValuesReturnedBy(const TxnSummary& summary) {
 enum class WritePath : std::uint8_t { kLog, kEventual };
 WritePath PathOf(const Context& context, const WriteOptions& options);
 
+// Whether every member can apply the transaction.
+inline bool MayLog(const Context& context, const TxnSummary& summary) {
+  return !summary.needs_version8() || context.replica().cluster_version() >= kClusterVersion8;
+}
+
 class Writes {
  public:
   // Whether `Add` would put it into the batch that the previous write with these options went into.
@@ -77,7 +82,8 @@ class Writes {
     std::size_t operations = 0;
     std::size_t values_returned = 0;
     std::size_t expected_bytes = 0;
-    std::size_t refreshes = 0;
+    std::size_t refreshes = 0;                  // if it becomes an origin entry
+    std::vector<std::uint32_t> open_keys = {};  // of its field changes, which are copied only once
     std::unique_ptr<ShownVersions> shown = {};  // since its last new version
     MonoTime since = {};
     SwitchRetries retries = {};
@@ -86,6 +92,8 @@ class Writes {
     std::uint64_t started_ms = 0;
 
     void Append(PendingWrite&& write);
+    std::size_t NewRefreshesOf(const PendingWrite& write, const Footprint& footprint) const;
+    void CountRefreshes(const PendingWrite& write, const Footprint& footprint);
     // Makes each transaction a write of its own, under the ticket of its run.
     void DissolveRuns();
   };

@@ -6,6 +6,7 @@
 #include "engine/base/match.h"
 #include "engine/kv/txn.h"
 #include "net/api/errors.h"
+#include "net/api/outages.h"
 
 namespace quorate::api {
 namespace {
@@ -38,6 +39,10 @@ MaybeAction CatalogueAction(const NodeContext& node, const CatalogueCommand& com
             },
             [&node](const ChangeMembers& change) -> MaybeAction {
               return MemberAction(node, change);
+            },
+            [&node](const SetLwwHashes& set) -> MaybeAction {
+              return AuditedAction{"ns.hashes", node.view.NameOf(set.number),
+                                   set.is_on ? "lww" : "strong"};
             },
             [](const SetCalendar&) -> MaybeAction { return AuditedAction{"clock.reset"}; },
             [](const BeginRestore& begin) -> MaybeAction {
@@ -73,9 +78,11 @@ MaybeAction ActionOf(const NodeContext& node, const service::Request& request) {
   if (const auto* const change = std::get_if<service::ChangeCatalogue>(&request))
     return CatalogueAction(node, change->command);
   if (const auto* const mode = std::get_if<service::SwitchNamespace>(&request)) {
+    const std::string warning = SwitchWarning(node, mode->group, mode->mode);
     return action("ns.mode", mode->group,
                   absl::StrCat(NameOf(mode->mode), mode->force ? ", forced" : "",
-                               mode->absent.empty() ? "" : " without ", NodeIdsText(mode->absent)));
+                               mode->absent.empty() ? "" : " without ", NodeIdsText(mode->absent),
+                               warning.empty() ? "" : "; ", warning));
   }
   if (const auto* const limit = std::get_if<service::LimitNamespace>(&request))
     return action("ns.quota", limit->group,

@@ -17,6 +17,7 @@
 #include "engine/api/node_view.h"
 #include "engine/api/service.h"
 #include "net/api/error.h"
+#include "net/api/recent_commands.h"
 #include "net/api/settings.h"
 #include "net/api/user.h"
 #include "net/resp_codec/value_writer.h"
@@ -110,6 +111,7 @@ struct NodeContext {
   std::size_t resp_descriptors = 0;
   std::size_t grpc_descriptors = 0;
   std::size_t stopped_peers = 0;  // the members whose peer port refuses connections
+  api::RecentCommands recent = {};
 
   // Every alarm, active or not.
   std::vector<Alarm> alarms() const { return find_alarms ? find_alarms() : view.Alarms({}); }

@@ -130,6 +130,32 @@ std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const 
                "not applied: " + ExceededText(*limit, node.settings.engine.kv.txn_sizes()));
 }
 
+std::optional<Error> HashWriteError(const NodeContext& node, const service::Result& result) {
+  const Outcome& outcome = result.outcome;
+  const bool is_eventual = outcome.refusal == Refusal::kWrongMode && outcome.standing &&
+                           outcome.standing->mode == Mode::kEventual;
+  if ((!is_eventual && outcome.refusal != Refusal::kNeedsQuorum) ||
+      node.view.HasLwwHashes(result.group))
+    return std::nullopt;
+  const std::string name = NameOfSpace(node, result.group);
+  const std::string option = absl::StrCat(
+      "NS.HASHES ", name,
+      " LWW allows it, but each such write then replaces the whole hash or set, so of concurrent "
+      "writes through different nodes only the last keeps its fields");
+  if (!is_eventual) {
+    return Error(ErrorCode::kClusterDown,
+                 absl::StrCat("NOQUORUM ns=", name,
+                              ": not applied: this node is in fallback, which refuses to write or "
+                              "rename a hash or set; try another node. With a quorum, ",
+                              option));
+  }
+  return Error(ErrorCode::kWrongMode,
+               absl::StrCat("ns=", name,
+                            ": not applied: this eventual namespace refuses to write or rename a "
+                            "hash or set; switch it with NS.MODE ",
+                            name, " strong. Or ", option));
+}
+
 Error RestoringError() {
   return Error(ErrorCode::kLoading,
                "not applied: the namespace is being restored from a backup; if `quorate restore` "
@@ -176,6 +202,8 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
   if (const auto* const begin = std::get_if<BeginRestore>(&command)) name = begin->name;
   if (const auto* const drop = std::get_if<DropNamespace>(&command))
     name = std::to_string(drop->number.value());
+  const auto* const hashes = std::get_if<SetLwwHashes>(&command);
+  if (hashes != nullptr) name = std::to_string(hashes->number.value());
   switch (status) {
     case CatalogueStatus::kCreated:
     case CatalogueStatus::kExists:
@@ -184,6 +212,7 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
     case CatalogueStatus::kCalendarSet:
     case CatalogueStatus::kRestoreEnded:
     case CatalogueStatus::kWasReserved:
+    case CatalogueStatus::kLwwHashesSet:
       return std::nullopt;
     case CatalogueStatus::kNoSuchRestore:
       return RestoreEndedError();

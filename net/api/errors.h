@@ -21,6 +21,8 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
 // For KV.GET, KV.PUT and the native Get, Put and Delete. The service would refuse the transaction too, but their released
 // error names the namespace only for an eventual write. nullopt: it is to be submitted.
 std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn);
+// For a request that eventual mode and fallback take only with last-writer-wins hashes. nullopt: it was not refused for that.
+std::optional<Error> HashWriteError(const NodeContext& node, const service::Result& result);
 Error RestoringError();
 // Requires: it is not kOk.
 Error HistoryError(history::Status status);

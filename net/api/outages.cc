@@ -168,6 +168,23 @@ std::string SwitchAdvice(const Inspection& seen) {
                       "; its unsent writes are applied or listed when it returns");
 }
 
+RecentCommands::Refused RefusedAfterSwitch(const NodeContext& node, GroupId group, Mode mode) {
+  const std::optional<GroupStatus> status = node.view.StatusOf(group);
+  if (status && status->mode == mode) return {};
+  return node.recent.RefusedIn(mode, group, node.view, node.now.mono);
+}
+
+std::string SwitchWarning(const NodeContext& node, GroupId group, Mode mode) {
+  return RefusalWarning(RefusedAfterSwitch(node, group, mode), NameOfSpace(node, group), mode);
+}
+
+std::expected<Operation<GroupId>, Error> SetHashWrites(const NodeContext& node, SetLwwHashes set) {
+  if (node.view.cluster_version() >= kClusterVersion8) return ChangeCatalogue(set);
+  return std::unexpected(
+      NotAppliedError("this needs cluster version 8; upgrade every member, and remove the setting "
+                      "max_cluster_version"));
+}
+
 std::expected<Operation<std::string>, Error> ChangeFallback(const FallbackOrder& order,
                                                             RunKind run) {
   const bool allows = order.action == FallbackAction::kAllow;

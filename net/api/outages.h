@@ -23,6 +23,13 @@ Operation<SwitchReply> SwitchMode(const service::SwitchNamespace& request);
 Operation<Inspection> CheckSwitch(const service::SwitchNamespace& request);
 // What unreachable members mean for a switch to the other mode. It may be empty.
 std::string SwitchAdvice(const Inspection& seen);
+// The recently used commands that a switch to this mode would refuse. None if the namespace is in that mode.
+RecentCommands::Refused RefusedAfterSwitch(const NodeContext& node, GroupId group, Mode mode);
+// The same for an operator. It may be empty.
+std::string SwitchWarning(const NodeContext& node, GroupId group, Mode mode);
+
+// Whether eventual mode and fallback take writes of hashes and sets.
+std::expected<Operation<GroupId>, Error> SetHashWrites(const NodeContext& node, SetLwwHashes set);
 
 enum class FallbackAction : std::uint8_t { kAllow, kDeny, kStart };
 struct FallbackOrder {

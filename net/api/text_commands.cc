@@ -91,15 +91,20 @@ void WriteFallbackField(const LateSummary& late, ValueWriter& out) {
   WriteField("warning", api::kFallbackWarning, out);
 }
 
-void WriteInspection(const NodeContext& node, GroupId group, const Inspection& seen,
-                     ValueWriter& out) {
+// `wanted`: the mode of a dry run.
+void WriteInspection(const NodeContext& node, GroupId group, std::optional<Mode> wanted,
+                     const Inspection& seen, ValueWriter& out) {
   const SwitchOutlook& outlook = seen.outlook;
   const bool is_restoring = node.view.IsRestoring(group);
   const LateSummary late = api::LateSummaryOf(node, group, seen);
   const std::string advice = api::SwitchAdvice(seen);
+  const bool has_lww_hashes = node.view.HasLwwHashes(group);
+  const std::vector<std::string> refused =
+      wanted ? api::RefusedAfterSwitch(node, group, *wanted).commands : std::vector<std::string>();
   const bool optional_fields[] = {
-      seen.figures.has_value(), is_restoring, !outlook.now.absent.empty(),
-      !advice.empty(),          late.is_used, late.involves_fallback()};
+      has_lww_hashes,           !refused.empty(), !refused.empty(),
+      seen.figures.has_value(), is_restoring,     !outlook.now.absent.empty(),
+      !advice.empty(),          late.is_used,     late.involves_fallback()};
   out.Map(11 + static_cast<std::size_t>(std::ranges::count(optional_fields, true)));
   WriteField("name", NameOfSpace(node, group), out);
   WriteField("id", group.value(), out);
@@ -116,6 +121,13 @@ void WriteInspection(const NodeContext& node, GroupId group, const Inspection& s
   if (is_restoring) WriteField("restoring", 1, out);
   if (!outlook.now.absent.empty()) WriteNodesField("without", outlook.now.absent, out);
   if (!advice.empty()) WriteField("switch_advice", advice, out);
+  if (has_lww_hashes) WriteField("hashes", "lww", out);
+  if (wanted && !refused.empty()) {
+    out.Bulk("refused_commands");
+    out.Array(refused.size());
+    for (const std::string& command : refused) out.Bulk(command);
+    WriteField("switch_warning", api::SwitchWarning(node, group, *wanted), out);
+  }
   if (late.is_used) WriteLateField(late, out);
   if (late.involves_fallback()) WriteFallbackField(late, out);
   if (!seen.figures) return;
@@ -229,7 +241,7 @@ void ListNamespaces(Call& call, Arguments arguments) {
 void Inspect(Call& call, Arguments arguments) {
   if (const std::optional<GroupId> group = FindNamespace(call, arguments[0]))
     Run(call, api::Inspect(*group),
-        std::bind_front(WriteInspection, std::cref(call.node()), *group));
+        std::bind_front(WriteInspection, std::cref(call.node()), *group, std::nullopt));
 }
 
 void SwitchMode(Call& call, Arguments arguments) {
@@ -266,7 +278,7 @@ void SwitchMode(Call& call, Arguments arguments) {
   request.group = *group;
   if (only_check)
     return Run(call, api::CheckSwitch(request),
-               std::bind_front(WriteInspection, std::cref(call.node()), *group));
+               std::bind_front(WriteInspection, std::cref(call.node()), *group, mode));
   Run(call, api::SwitchMode(request),
       [&call, id = *group](const SwitchReply& reply, ValueWriter& out) {
         if (reply.status != SwitchStatus::kOtherEpoch)
@@ -307,6 +319,16 @@ void ChangeFallback(Call& call, Arguments arguments) {
     WriteField("node", call.node().view.self().value(), out);
     WriteField("warning", warning, out);
   });
+}
+
+void SetHashWrites(Call& call, Arguments arguments) {
+  const bool is_lww = Is(arguments[1], "LWW");
+  if (!is_lww && !Is(arguments[1], "STRONG"))
+    return call.Fail(GenericError("syntax error: NS.HASHES name LWW | STRONG"));
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  if (auto set = ValueOrFail(call, api::SetHashWrites(call.node(), {*group, is_lww})))
+    Run(call, *std::move(set), [](GroupId, ValueWriter& out) { out.Simple("OK"); });
 }
 
 void ClearLateWrites(Call& call, Arguments arguments) {

@@ -85,6 +85,7 @@ void ListLateGuards(Call& call, Arguments arguments);
 void ListLossesOfDrop(Call& call, Arguments arguments);
 void ClearLateWrites(Call& call, Arguments arguments);
 void ChangeFallback(Call& call, Arguments arguments);
+void SetHashWrites(Call& call, Arguments arguments);
 void DescribeCluster(Call& call, Arguments arguments);
 void ListMembers(Call& call, Arguments arguments);
 // health.cc: this node's part of the cluster's health; `quorate health` combines those of all members.

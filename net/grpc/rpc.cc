@@ -358,6 +358,13 @@ void Rpc::Ask(const service::Scope& scope, service::Request&& request,
     refused.group = scope.group;
     return then(refused);
   }
+  // etcd's calls are pinned, which says enough.
+  if (const auto* const execute = std::get_if<service::Execute>(&request);
+      execute != nullptr && method_ != nullptr && access_ < Access::kAdmin) {
+    const api::ModeNeed need =
+        method_->is_etcd ? api::ModeNeed::kNone : api::NeedOf(*execute, node().members.size());
+    node().recent.Note(scope, method_->name, need, node().now.mono);
+  }
   node().service.Submit(*connection_, std::move(request));
   asked_.push_back({std::move(then), request_bytes_});
   asked_bytes_ += request_bytes_;

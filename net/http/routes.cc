@@ -84,6 +84,8 @@ std::optional<AdminRoute> NamespaceRoute(std::string_view method, const std::str
   if (is("POST", "history"))
     return RouteTo(text::ShowOrSetHistory, name, kAdmin,
                    {{"ON"}, {"REVISIONS", "revisions"}, {"BYTES", "bytes"}});
+  if (is("POST", "hashes"))
+    return RouteTo(text::SetHashWrites, name, kAdmin, {{nullptr, "writes"}});
   if (is("GET", "late")) return RouteTo(text::ListLateWrites, name, kRead, {{nullptr, "from"}});
   if (method != "GET" && method != "POST") return std::nullopt;
   // GET is the dry run of these.

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/base/bytes.h"
 #include "net/api/call.h"
-#include "net/resp/collection.h"
 #include "net/resp/glob.h"
 #include "net/resp/string_commands.h"
 #include "net/resp/table.h"
@@ -17,8 +17,6 @@
 namespace quorate {
 namespace {
 
-constexpr const char* kWrongType =
-    "WRONGTYPE Operation against a key holding the wrong kind of value";
 // Redis lists a set of up to so many integers in numerical order, which programs come to rely on.
 constexpr std::size_t kMaxSortedIntegers = 512;
 // A pattern is matched on the event loop, so the work is limited in proportion to the bytes of the request and the value.
@@ -28,15 +26,7 @@ CollectionType TypeOfCommand(std::string_view name) {
   return Is(name.substr(0, 1), "H") ? CollectionType::kHash : CollectionType::kSet;
 }
 
-// nullopt: the value has another type, and `out` has the error.
-std::optional<Collection> ExpectCollection(CollectionType type, const OpResult& get,
-                                           ValueWriter& out) {
-  if (!get.value) return Collection(type);
-  const std::optional<Collection> collection = Collection::Parse(*get.value);
-  if (collection && collection->type() == type) return collection;
-  out.Error(kWrongType);
-  return std::nullopt;
-}
+bool IsOfSet(std::string_view command) { return TypeOfCommand(command) == CollectionType::kSet; }
 
 // ---- reads ---------------------------------------------------------------------------------------------
 
@@ -52,8 +42,8 @@ OpsFormatter ReadCollection(Words words, TxnDraft& draft, auto format) {
 // Calls `visit` for each field, in the order of replies.
 void VisitFields(const Collection& collection, const auto& visit) {
   if (collection.type() == CollectionType::kSet && collection.size() <= kMaxSortedIntegers) {
-    std::multimap<std::int64_t, Collection::Field> sorted;
-    for (const Collection::Field& member : collection) {
+    std::multimap<std::int64_t, CollectionField> sorted;
+    for (const CollectionField& member : collection) {
       const std::optional<std::int64_t> number = ParseInteger(member.name);
       if (!number) break;
       sorted.emplace(*number, member);
@@ -63,23 +53,31 @@ void VisitFields(const Collection& collection, const auto& visit) {
       return;
     }
   }
-  for (const Collection::Field& field : collection) visit(field);
+  for (const CollectionField& field : collection) visit(field);
 }
 
-void WriteFieldValue(const std::optional<Collection::Field>& field, ValueWriter& out) {
-  if (field) return out.Bulk(field->value);
+void AddGetFields(Words words, TxnDraft& draft) {
+  draft.Add(GetFieldsOp{words[1], IsOfSet(words[0]), EncodeFieldNames(words.subspan(2))});
+}
+
+// The next one in the result of a GetFieldsOp. That of an absent key has none.
+std::optional<std::string_view> TakeFoundField(Decoder& in) {
+  return in.left() > 0 && in.U8() != 0 ? std::optional(in.Bytes()) : std::nullopt;
+}
+
+void WriteFieldValue(std::optional<std::string_view> value, ValueWriter& out) {
+  if (value) return out.Bulk(*value);
   out.Null();
 }
 
-std::size_t MaxRepetitions(Words names) {
-  std::vector<std::string_view> sorted(names.begin(), names.end());
-  std::ranges::sort(sorted);
-  std::size_t most = 1;
-  for (std::size_t i = 1, run = 1; i < sorted.size(); ++i) {
-    run = sorted[i] == sorted[i - 1] ? run + 1 : 1;
-    most = std::max(most, run);
-  }
-  return most;
+void FormatFieldValue(OpResults ops, const service::Result& /*result*/, ValueWriter& out) {
+  if (!RefuseWrongType(ops, out)) WriteFieldValue(OnlyFieldOf(ops.front()), out);
+}
+void FormatFieldSize(OpResults ops, const service::Result& /*result*/, ValueWriter& out) {
+  if (!RefuseWrongType(ops, out)) out.Integer(std::ssize(OnlyFieldOf(ops.front()).value_or("")));
+}
+void FormatFieldExists(OpResults ops, const service::Result& /*result*/, ValueWriter& out) {
+  if (!RefuseWrongType(ops, out)) out.Integer(OnlyFieldOf(ops.front()) ? 1 : 0);
 }
 
 bool IsScanCursor(std::string_view word) {
@@ -121,10 +119,10 @@ void WriteFieldScan(const FieldScan& scan, const Collection& collection, ValueWr
   // Redis looks at the options only if the key exists.
   if (scan.error != nullptr && collection.size() > 0) return out.Error(scan.error);
   std::uint64_t steps = kMatchStepsPerByte * scan.pattern.size();
-  for (const Collection::Field& field : collection)
+  for (const CollectionField& field : collection)
     steps += kMatchStepsPerByte * field.encoded.size();
   std::vector<bool> matches;
-  VisitFields(collection, [&](const Collection::Field& field) {
+  VisitFields(collection, [&](const CollectionField& field) {
     matches.push_back(MatchesGlobWithin(scan.pattern, field.name, steps));
   });
   if (steps == 0 && collection.size() > 0)
@@ -136,7 +134,7 @@ void WriteFieldScan(const FieldScan& scan, const Collection& collection, ValueWr
   out.Array(static_cast<std::size_t>(std::count(matches.begin(), matches.end(), true)) *
             (scan.has_values ? 2 : 1));
   std::size_t position = 0;
-  VisitFields(collection, [&](const Collection::Field& field) {
+  VisitFields(collection, [&](const CollectionField& field) {
     if (!matches[position++]) return;
     out.Bulk(field.name);
     if (scan.has_values) out.Bulk(field.value);
@@ -145,126 +143,105 @@ void WriteFieldScan(const FieldScan& scan, const Collection& collection, ValueWr
 
 // ---- writes --------------------------------------------------------------------------------------------
 
-// The key of a write command, from reading it to storing it.
-class CollectionUpdate {
- public:
-  CollectionUpdate(Computation& call, Words words)
-      : call_(call),
-        key_(words[1]),
-        stored_(call.Run(GetOp{key_})),
-        collection_(ExpectCollection(TypeOfCommand(words[0]), stored_, call.reply())) {
-    call.caller().updates_collection = true;
-  }
-  CollectionUpdate(const CollectionUpdate&) = delete;
-  CollectionUpdate& operator=(const CollectionUpdate&) = delete;
-
-  // nullopt: the value has another type, and the reply is written.
-  const std::optional<Collection>& collection() const { return collection_; }
-
-  void Store(const Collection::Changed& changed) {
-    const SizeLimits& sizes = call_.rows().sizes();
-    if (changed.value.size() > sizes.max_value_bytes) {
-      return call_.Abort(
-          absl::StrCat("TOOBIG not applied: ", ExceededText(SizeLimit::kValue, sizes), ": the ",
-                       NameOf(collection_.value().type()), " is one value, and would have ",
-                       changed.value.size(), " bytes; split it over several keys"));
-    }
-    call_.Run(changed.value.empty() ? TxnOp(DeleteOp{key_})
-                                    : TxnOp(PutOp{key_, changed.value, {Ttl::Kind::kKeep}}));
-  }
-  void StoreField(std::string_view name, std::string_view value) {
-    const Collection::Change change{name, value};
-    Store(collection_.value().Apply({&change, 1}));
-  }
-
- private:
-  Computation& call_;
-  const std::string_view key_;
-  const OpResult stored_;
-  const std::optional<Collection> collection_;
+struct StoredField {
+  bool is_of_hash = false;  // otherwise the reply is written
+  std::optional<std::string> value = {};
 };
 
-// Gives each name after the key this value. As in Redis, the key counts as written only if its number of fields changes.
-void AddOrRemove(Computation& call, Words words, std::optional<std::string_view> value) {
-  CollectionUpdate update(call, words);
-  if (!update.collection()) return;
-  std::vector<Collection::Change> changes;
-  for (const std::string_view name : words.subspan(2)) changes.push_back({name, value});
-  const Collection::Changed changed = update.collection()->Apply(changes);
-  const std::size_t count = changed.added + changed.removed;
-  if (count > 0) update.Store(changed);
-  call.reply().Integer(static_cast<std::int64_t>(count));
+// The field `words[2]`, which the command may then change.
+StoredField FindFieldToUpdate(Computation& call, Words words) {
+  call.caller().updates_collection = true;
+  const OpResult get =
+      call.Run(GetFieldsOp{words[1], false, EncodeFieldNames(words.subspan(2, 1))});
+  if (RefuseWrongType({&get, 1}, call.reply())) return {};
+  return {true, std::optional<std::string>(OnlyFieldOf(get))};
+}
+
+void StoreField(Computation& call, Words words, std::string_view value) {
+  std::string field;
+  AppendField(CollectionType::kHash, words[2], value, field);
+  call.Run(ChangeFieldsOp{.key = words[1], .fields = field});
 }
 
 }  // namespace
 
 const char* CollectionGroupOf(const CommandInfo& info) {
-  constexpr decltype(info.translate) kReads[] = {TranslateFieldValue,  TranslateFieldExists,
-                                                 TranslateNamedFields, TranslateFieldCount,
-                                                 TranslateAllFields,   TranslateFieldScan};
-  constexpr decltype(info.compute) kWrites[] = {ComputeHashSet,       ComputeHashSetNx,
-                                                ComputeHashIncrement, ComputeHashIncrementByFloat,
-                                                ComputeAddMembers,    ComputeRemoveFields};
-  const bool is_own =
-      std::ranges::count(kReads, info.translate) + std::ranges::count(kWrites, info.compute) > 0;
-  return is_own ? NameOf(TypeOfCommand(info.name)) : nullptr;
+  constexpr std::string_view kOfSets[] = {
+      "sadd",        "scard",     "sdiff",    "sdiffstore", "sinter",     "sintercard",
+      "sinterstore", "sismember", "smembers", "smismember", "smove",      "spop",
+      "srandmember", "srem",      "sscan",    "sunion",     "sunionstore"};
+  if (info.name[0] == 'h' && info.keys.exist()) return NameOf(CollectionType::kHash);
+  return std::ranges::contains(kOfSets, info.name) ? NameOf(CollectionType::kSet) : nullptr;
+}
+
+std::optional<Collection> ExpectCollection(CollectionType type, const OpResult& get,
+                                           ValueWriter& out) {
+  if (!get.value) return Collection(type);
+  const std::optional<Collection> collection = Collection::Parse(*get.value);
+  if (collection && collection->type() == type) return collection;
+  out.Error(kWrongType);
+  return std::nullopt;
+}
+
+void WriteMembers(const Collection& set, ValueWriter& out) {
+  out.Set(set.size());
+  VisitFields(set, [&out](const CollectionField& member) { out.Bulk(member.name); });
+}
+
+std::string EncodeFieldNames(Words names) {
+  std::string encoded;
+  for (const std::string_view name : names) AppendField(CollectionType::kSet, name, {}, encoded);
+  return encoded;
+}
+
+std::optional<std::string_view> OnlyFieldOf(const OpResult& get) {
+  Decoder in(ValueOf(get));
+  return TakeFoundField(in);
 }
 
 OpsFormatter TranslateFieldValue(Words words, TxnDraft& draft) {
-  return ReadCollection(words, draft,
-                        [name = std::string(words[2]), wants_size = Is(words[0], "HSTRLEN")](
-                            const Collection& hash, ValueWriter& out) {
-                          const std::optional<Collection::Field> field = hash.Find(name);
-                          if (wants_size) return out.Integer(field ? std::ssize(field->value) : 0);
-                          WriteFieldValue(field, out);
-                        });
+  AddGetFields(words, draft);
+  return Is(words[0], "HGET") ? FormatFieldValue : FormatFieldSize;
 }
 
 OpsFormatter TranslateFieldExists(Words words, TxnDraft& draft) {
-  return ReadCollection(
-      words, draft, [name = std::string(words[2])](const Collection& collection, ValueWriter& out) {
-        out.Integer(collection.Find(name) ? 1 : 0);
-      });
+  AddGetFields(words, draft);
+  return FormatFieldExists;
 }
 
 OpsFormatter TranslateNamedFields(Words words, TxnDraft& draft) {
-  const Words names = words.subspan(2);
-  const bool wants_values = TypeOfCommand(words[0]) == CollectionType::kHash;
-  // A repeated field could make the reply far larger than the hash. With a get for each time, the limit on the bytes that a
-  // transaction returns bounds the reply too.
-  for (std::size_t gets = wants_values ? MaxRepetitions(names) : 1; gets > 1; --gets)
-    draft.Add(GetOp{words[1]});
-  return ReadCollection(
-      words, draft,
-      [owned = OwnedWords(names), wants_values](const Collection& collection, ValueWriter& out) {
-        const auto found = collection.FindAll(owned.views());
-        out.Array(found.size());
-        for (const std::optional<Collection::Field>& field : found)
-          wants_values ? WriteFieldValue(field, out) : out.Integer(field ? 1 : 0);
-      });
+  AddGetFields(words, draft);
+  return [count = words.size() - 2, is_set = IsOfSet(words[0])](
+             OpResults ops, const service::Result&, ValueWriter& out) {
+    if (RefuseWrongType(ops, out)) return;
+    out.Array(count);
+    Decoder in(ValueOf(ops.front()));
+    for (std::size_t i = 0; i < count; ++i) {
+      const std::optional<std::string_view> value = TakeFoundField(in);
+      is_set ? out.Integer(value ? 1 : 0) : WriteFieldValue(value, out);
+    }
+  };
 }
 
 OpsFormatter TranslateFieldCount(Words words, TxnDraft& draft) {
-  return ReadCollection(words, draft, [](const Collection& collection, ValueWriter& out) {
-    out.Integer(static_cast<std::int64_t>(collection.size()));
-  });
+  AddGetFields(words, draft);
+  return FormatNumber;
 }
 
 OpsFormatter TranslateAllFields(Words words, TxnDraft& draft) {
   const bool has_names = !Is(words[0], "HVALS");
   const bool has_values = !has_names || Is(words[0], "HGETALL");
   return ReadCollection(words, draft, [=](const Collection& collection, ValueWriter& out) {
-    if (collection.type() == CollectionType::kSet) {
-      out.Set(collection.size());
-    } else if (has_names && has_values) {
+    if (collection.type() == CollectionType::kSet) return WriteMembers(collection, out);
+    if (has_names && has_values) {
       out.Map(collection.size());
     } else {
       out.Array(collection.size());
     }
-    VisitFields(collection, [&](const Collection::Field& field) {
+    for (const CollectionField& field : collection) {
       if (has_names) out.Bulk(field.name);
       if (has_values) out.Bulk(field.value);
-    });
+    }
   });
 }
 
@@ -276,41 +253,39 @@ OpsFormatter TranslateFieldScan(Words words, TxnDraft& draft) {
       });
 }
 
-void ComputeHashSet(Computation& call, Words words) {
-  const bool returns_count = Is(words[0], "HSET");
-  if (words.size() % 2 != 0)
-    return call.reply().Error(absl::StrCat("ERR wrong number of arguments for '",
-                                           returns_count ? "hset" : "hmset", "' command"));
-  CollectionUpdate update(call, words);
-  if (!update.collection()) return;
-  std::vector<Collection::Change> changes;
-  for (std::size_t i = 2; i < words.size(); i += 2) changes.push_back({words[i], words[i + 1]});
-  const Collection::Changed changed = update.collection()->Apply(changes);
-  update.Store(changed);
-  if (returns_count) return call.reply().Integer(static_cast<std::int64_t>(changed.added));
-  call.reply().Simple("OK");
+OpsFormatter TranslateHashSet(Words words, TxnDraft& draft) {
+  if (words.size() % 2 != 0) return WrongArity(words);
+  std::string fields;
+  for (std::size_t i = 2; i < words.size(); i += 2)
+    AppendField(CollectionType::kHash, words[i], words[i + 1], fields);
+  draft.Add(ChangeFieldsOp{.key = words[1], .fields = fields});
+  return Is(words[0], "HSET") ? FormatNumber : FormatOkOrNull;
+}
+
+OpsFormatter TranslateAddOrRemove(Words words, TxnDraft& draft) {
+  draft.Add(ChangeFieldsOp{words[1], IsOfSet(words[0]), !Is(words[0], "SADD"),
+                           EncodeFieldNames(words.subspan(2))});
+  return FormatNumber;
 }
 
 void ComputeHashSetNx(Computation& call, Words words) {
-  CollectionUpdate update(call, words);
-  if (!update.collection()) return;
-  if (update.collection()->Find(words[2])) return call.reply().Integer(0);
-  update.StoreField(words[2], words[3]);
-  call.reply().Integer(1);
+  const StoredField field = FindFieldToUpdate(call, words);
+  if (!field.is_of_hash) return;
+  if (!field.value) StoreField(call, words, words[3]);
+  call.reply().Integer(field.value ? 0 : 1);
 }
 
 void ComputeHashIncrement(Computation& call, Words words) {
   const std::optional<std::int64_t> by = ParseInteger(words[3]);
   if (!by) return call.reply().Error(kNotAnInteger);
-  CollectionUpdate update(call, words);
-  if (!update.collection()) return;
-  const std::optional<Collection::Field> field = update.collection()->Find(words[2]);
-  const std::optional<std::int64_t> number = ParseInteger(field ? field->value : "0");
+  const StoredField field = FindFieldToUpdate(call, words);
+  if (!field.is_of_hash) return;
+  const std::optional<std::int64_t> number = ParseInteger(field.value.value_or("0"));
   if (!number) return call.reply().Error("ERR hash value is not an integer");
   std::int64_t sum = 0;
   if (__builtin_add_overflow(*number, *by, &sum))
     return call.reply().Error("ERR increment or decrement would overflow");
-  update.StoreField(words[2], std::to_string(sum));
+  StoreField(call, words, std::to_string(sum));
   call.reply().Integer(sum);
 }
 
@@ -318,20 +293,15 @@ void ComputeHashIncrementByFloat(Computation& call, Words words) {
   const std::optional<long double> by = ParseRedisFloat(words[3]);
   if (!by) return call.reply().Error("ERR value is not a valid float");
   if (std::isinf(*by)) return call.reply().Error("ERR value is NaN or Infinity");
-  CollectionUpdate update(call, words);
-  if (!update.collection()) return;
-  const std::optional<Collection::Field> field = update.collection()->Find(words[2]);
-  const std::optional<long double> number = ParseRedisFloat(field ? field->value : "0");
+  const StoredField field = FindFieldToUpdate(call, words);
+  if (!field.is_of_hash) return;
+  const std::optional<long double> number = ParseRedisFloat(field.value.value_or("0"));
   if (!number) return call.reply().Error("ERR hash value is not a float");
   if (!std::isfinite(*number + *by))
     return call.reply().Error("ERR increment would produce NaN or Infinity");
   const std::string sum = RedisFloatText(*number + *by);
-  update.StoreField(words[2], sum);
+  StoreField(call, words, sum);
   call.reply().Bulk(sum);
 }
-
-void ComputeAddMembers(Computation& call, Words words) { AddOrRemove(call, words, ""); }
-
-void ComputeRemoveFields(Computation& call, Words words) { AddOrRemove(call, words, std::nullopt); }
 
 }  // namespace quorate

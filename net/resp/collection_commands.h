@@ -1,7 +1,7 @@
-// net/resp/collection_commands.h — Redis's commands on hashes and sets (collection.h).
+// net/resp/collection_commands.h — Redis's commands on one hash or set (engine/rows/collection.h).
 //
-// Model: a read is one get of the whole value, and a formatter (data_commands.h). A write is a computation (computation.h)
-//   that puts the changed value with its TTL kept, or deletes the key with its last field.
+// Model: reads, and the writes that only set or remove fields, are translations (data_commands.h). A write whose reply promises
+//   more, such as HINCRBY, is a computation (computation.h), and so needs a strong namespace.
 //   A function that serves a command of each type, such as HLEN and SCARD, tells them apart by the name.
 #pragma once
 #include "net/resp/computation.h"
@@ -10,6 +10,15 @@ namespace quorate {
 
 // "hash" or "set", as COMMAND DOCS groups it. nullptr: it is another command.
 const char* CollectionGroupOf(const CommandInfo& info);
+// Of a GetOp. nullopt: the value has another type, and `out` has the error.
+std::optional<Collection> ExpectCollection(CollectionType type, const OpResult& get,
+                                           ValueWriter& out);
+// As SMEMBERS does.
+void WriteMembers(const Collection& set, ValueWriter& out);
+// For GetFieldsOp, and for ChangeFieldsOp unless it sets fields of a hash.
+std::string EncodeFieldNames(Words names);
+// Of a GetFieldsOp with one name.
+std::optional<std::string_view> OnlyFieldOf(const OpResult& get);
 
 // HGET and HSTRLEN.
 OpsFormatter TranslateFieldValue(Words words, TxnDraft& draft);
@@ -23,14 +32,13 @@ OpsFormatter TranslateFieldCount(Words words, TxnDraft& draft);
 OpsFormatter TranslateAllFields(Words words, TxnDraft& draft);
 // HSCAN and SSCAN.
 OpsFormatter TranslateFieldScan(Words words, TxnDraft& draft);
-
 // HSET and HMSET.
-void ComputeHashSet(Computation& call, Words words);
+OpsFormatter TranslateHashSet(Words words, TxnDraft& draft);
+// SADD, SREM and HDEL.
+OpsFormatter TranslateAddOrRemove(Words words, TxnDraft& draft);
+
 void ComputeHashSetNx(Computation& call, Words words);
 void ComputeHashIncrement(Computation& call, Words words);
 void ComputeHashIncrementByFloat(Computation& call, Words words);
-void ComputeAddMembers(Computation& call, Words words);
-// HDEL and SREM.
-void ComputeRemoveFields(Computation& call, Words words);
 
 }  // namespace quorate

@@ -11,9 +11,14 @@ namespace quorate {
 TxnResult Computation::Execute(const Txn& txn) {
   TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
   caller_.has_flushed |= api::FindRangeDelete(txn) != nullptr;
-  caller_.has_written = caller_.has_written || Summarize(txn).writes;
-  if (result.status == ReplyStatus::kTooBig)
-    AbortAsTooBig(ExceededLimit(Summarize(txn), rows_.sizes()));
+  const bool changes_fields =
+      txn.then.size() == 1 && std::holds_alternative<ChangeFieldsOp>(txn.then.front());
+  caller_.has_written = caller_.has_written || (!changes_fields && Summarize(txn).writes);
+  caller_.updates_collection |= changes_fields;
+  if (result.status == ReplyStatus::kTooBig) {
+    const std::optional<SizeLimit> limit = ExceededLimit(Summarize(txn), rows_.sizes());
+    AbortAsTooBig(!limit && changes_fields ? SizeLimit::kValue : limit);
+  }
   if (out_.size() > max_reply_bytes()) AbortAsTooBig(SizeLimit::kBytesReturned);
   return result;
 }
@@ -56,7 +61,7 @@ void Computation::AbortAsTooBig(std::optional<SizeLimit> limit) {
 
 PlannedStep PlanComputation(const CommandInfo& info, Words words) {
   return {[&info, owned = OwnedWords(words)](Computation& computation) {
-            info.compute(computation, owned.views());
+            computation.RunCommand(info, owned.views());
           },
           service::Footprint::Of(KeysOf(info, words), info.access == Access::kWrite)};
 }
@@ -102,11 +107,10 @@ std::optional<Error> CommandProcedure::ModeError(const NodeContext& node,
   return Error(
       ErrorCode::kWrongMode,
       absl::StrCat("ns=", name,
-                   ": not applied: a write to a hash or set needs a strong namespace, and "
-                   "this one is eventual; switch it with NS.MODE ",
-                   name,
-                   " strong, or SET each field as a key of its own, such as cart:ann:apples, "
-                   "and read them with KV.RANGE"));
+                   ": not applied: this write to a hash or set needs a strong namespace, and this "
+                   "one is eventual; switch it with NS.MODE ",
+                   name, " strong. After NS.HASHES ", name,
+                   " LWW it takes only HSET, HMSET, HDEL, SADD and SREM, outside scripts"));
 }
 
 }  // namespace quorate

@@ -1,6 +1,6 @@
 // net/resp/computation.h — commands that compute their writes from what they read, as a procedure of the service.
 //
-// Model: scripts, a few commands such as RENAME, and every MULTI that contains one of these, run as a list of steps in a
+// Model: scripts, a few commands such as HINCRBY, and every MULTI that contains one of these, run as a list of steps in a
 //   workspace (engine/api/procedure.h). A step may run several times, so it changes nothing but the workspace and its
 //   reply. If it exceeds a limit, the whole request has an error as its reply, and none of its writes.
 // Threads: steps run on the script thread.
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/api/procedure.h"
+#include "engine/base/prf.h"
 #include "net/api/errors.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/procedure_cursors.h"
@@ -25,11 +26,13 @@ struct CommandInfo;
 struct ProcedureCaller {
   ProcedureCursors cursors;
   Databases databases;
+  std::uint64_t random_state = 0;  // differs between requests
   // Of the last run:
   bool has_flushed = false;  // unless its writes were discarded
-  bool has_written = false;  // it has run an operation that may write
-  bool updates_collection =
-      false;  // it has a write command of a hash or set, even one that changes nothing
+  bool has_written =
+      false;  // it has run an operation that may write, other than a change of fields
+  // It has a write command of a hash or set, even one that changes nothing.
+  bool updates_collection = false;
 };
 
 class Computation {
@@ -47,6 +50,8 @@ class Computation {
   RespWriter& reply() { return writer_; }
   std::string& reply_bytes() const { return out_; }
   std::size_t max_reply_bytes() const { return kTxnReplyFactor * rows_.sizes().max_batch_bytes; }
+
+  std::uint64_t RandomBits() { return Mix(++caller_.random_state); }
 
   OpResult Run(const TxnOp& op);
   void Put(std::string_view key, std::string_view value, std::uint64_t expiry_ms);
@@ -90,7 +95,7 @@ class OwnedWords {
   std::vector<std::string> strings_;
 };
 
-// Requires: the command has a computation.
+// Requires: the command has a computation or a translation.
 PlannedStep PlanComputation(const CommandInfo& info, Words words);
 
 class CommandProcedure final : public service::Procedure {
@@ -106,6 +111,8 @@ class CommandProcedure final : public service::Procedure {
   std::size_t reply_bytes() const override { return reply_.size(); }
   const std::string& reply() const { return reply_; }
   bool has_flushed() const { return caller_.has_flushed; }
+  // Whether an eventual namespace refuses what its last run did.
+  bool needs_strong_mode() const { return caller_.has_written || caller_.updates_collection; }
   // The reply to a write of a hash or set in an eventual namespace, in place of any other. nullopt: that is not the case.
   std::optional<Error> ModeError(const NodeContext& node, const service::Result& result) const;
   bool is_exec() const { return form_ == Form::kArrayOfReplies; }

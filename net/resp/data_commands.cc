@@ -7,8 +7,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "engine/kv/txn.h"
+#include "engine/rows/collection.h"
 #include "net/api/call.h"
-#include "net/resp/collection.h"
 
 namespace quorate {
 namespace {
@@ -20,9 +20,6 @@ using service::Result;
 std::string NamedError(const char* before, std::string_view command) {
   return absl::StrCat(before, " '", absl::AsciiStrToLower(std::string(command)), "' command");
 }
-OpsFormatter WrongArity(Words words) {
-  return Failing(NamedError("ERR wrong number of arguments for", words[0]));
-}
 
 bool Succeeded(const OpResult& op) { return op.status == OpStatus::kOk; }
 
@@ -30,18 +27,15 @@ void WriteValue(const OpResult& get, ValueWriter& out) {
   if (get.value) return out.Bulk(*get.value);
   out.Null();
 }
-void FormatFirstValue(OpResults ops, const Result& /*result*/, ValueWriter& out) {
-  WriteValue(ops.front(), out);
+// Of a command that only reads, and so needs no check by the engine.
+void FormatString(OpResults ops, const Result& /*result*/, ValueWriter& out) {
+  if (!RefuseCollection(ops.front(), out)) WriteValue(ops.front(), out);
 }
-void FormatNumber(OpResults ops, const Result& /*result*/, ValueWriter& out) {
-  out.Integer(ops.front().number);
+void FormatFirstValue(OpResults ops, const Result& /*result*/, ValueWriter& out) {
+  if (!RefuseWrongType(ops, out)) WriteValue(ops.front(), out);
 }
 void FormatSuccesses(OpResults ops, const Result& /*result*/, ValueWriter& out) {
   out.Integer(std::count_if(ops.begin(), ops.end(), Succeeded));
-}
-void FormatOkOrNull(OpResults ops, const Result& /*result*/, ValueWriter& out) {
-  if (ops.empty() || Succeeded(ops.back())) return out.Simple("OK");
-  out.Null();
 }
 
 // ---- expiry times --------------------------------------------------------------------------------------
@@ -144,17 +138,45 @@ OpsFormatter Failing(std::string error) {
       [error = std::move(error)](OpResults, const Result&, ValueWriter& out) { out.Error(error); };
 }
 
+OpsFormatter WrongArity(Words words) {
+  return Failing(NamedError("ERR wrong number of arguments for", words[0]));
+}
+
+bool RefuseWrongType(OpResults ops, ValueWriter& out) {
+  const bool is_wrong = !ops.empty() && ops.front().status == OpStatus::kWrongType;
+  if (is_wrong) out.Error(kWrongType);
+  return is_wrong;
+}
+
+bool RefuseCollection(const OpResult& get, ValueWriter& out) {
+  const bool is_wrong = IsCollection(ValueOf(get));
+  if (is_wrong) out.Error(kWrongType);
+  return is_wrong;
+}
+
+void FormatNumber(OpResults ops, const Result& /*result*/, ValueWriter& out) {
+  if (!RefuseWrongType(ops, out)) out.Integer(ops.front().number);
+}
+
+void FormatOkOrNull(OpResults ops, const Result& /*result*/, ValueWriter& out) {
+  if (ops.empty() || Succeeded(ops.back())) return out.Simple("OK");
+  if (!RefuseWrongType(ops, out)) out.Null();
+}
+
 OpsFormatter TranslateGet(Words words, TxnDraft& draft) {
   draft.Add(GetOp{words[1]});
-  return FormatFirstValue;
+  return FormatString;
 }
 
 OpsFormatter TranslateSet(Words words, TxnDraft& draft) {
   SetOptions options = ParseSetOptions(words, draft.clock);
   if (!options.error.empty()) return Failing(std::move(options.error));
-  if (options.returns_old) draft.Add(GetOp{words[1]});
-  if (options.condition) draft.Add(GuardOp{*options.condition});
-  draft.Add(PutOp{words[1], words[2], options.ttl});
+  const bool reads_string = options.returns_old && draft.checks_types;
+  if (options.returns_old) draft.Add(GetOp{words[1], true, reads_string});
+  if (const std::optional<TxnCompare>& condition = options.condition)
+    draft.Add(
+        GuardOp{*condition, 1, condition->test == TxnCompare::Test::kValue && draft.checks_types});
+  draft.Add(PutOp{words[1], words[2], options.ttl, reads_string});
   return options.returns_old ? FormatFirstValue : FormatOkOrNull;
 }
 
@@ -166,14 +188,14 @@ OpsFormatter TranslateSetEx(Words words, TxnDraft& draft) {
 }
 
 OpsFormatter TranslateGetSet(Words words, TxnDraft& draft) {
-  draft.Add(GetOp{words[1]});
-  draft.Add(PutOp{words[1], words[2]});
+  draft.Add(GetOp{words[1], true, draft.checks_types});
+  draft.Add(PutOp{words[1], words[2], {}, draft.checks_types});
   return FormatFirstValue;
 }
 
 OpsFormatter TranslateGetDel(Words words, TxnDraft& draft) {
-  draft.Add(GetOp{words[1]});
-  draft.Add(DeleteOp{words[1]});
+  draft.Add(GetOp{words[1], true, draft.checks_types});
+  draft.Add(DeleteOp{words[1], draft.checks_types});
   return FormatFirstValue;
 }
 
@@ -181,28 +203,30 @@ OpsFormatter TranslateGetEx(Words words, TxnDraft& draft) {
   const bool persists = words.size() == 3 && Is(words[2], "PERSIST");
   const std::optional<TimeUnit> unit = words.size() == 4 ? UnitOfOption(words[2]) : std::nullopt;
   if (words.size() != 2 && !persists && !unit) return Failing(kBadSyntax);
-  draft.Add(GetOp{words[1]});
-  if (persists) draft.Add(ExpireOp{.key = words[1], .if_expiring = true});
+  if (words.size() == 2) return TranslateGet(words, draft);
+  const bool typed = draft.checks_types;
+  draft.Add(GetOp{words[1], true, typed});
+  if (persists) draft.Add(ExpireOp{.key = words[1], .if_expiring = true, .needs_string = typed});
   if (!unit) return FormatFirstValue;
   ParsedTtl parsed = ParsePositiveTtl(words, words[3], *unit, draft.clock);
   if (parsed.error.empty()) {
-    draft.Add(ExpireOp{words[1], parsed.ttl});
+    draft.Add(ExpireOp{.key = words[1], .ttl = parsed.ttl, .needs_string = typed});
     return FormatFirstValue;
   }
   // Redis reports an invalid time only if the key exists.
   return [error = std::move(parsed.error)](OpResults ops, const Result&, ValueWriter& out) {
     if (Succeeded(ops.front())) return out.Error(error);
-    out.Null();
+    if (!RefuseWrongType(ops, out)) out.Null();
   };
 }
 
 OpsFormatter TranslateAppend(Words words, TxnDraft& draft) {
-  draft.Add(AppendOp{words[1], words[2]});
+  draft.Add(AppendOp{words[1], words[2], draft.checks_types});
   return FormatNumber;
 }
 
 OpsFormatter TranslateStrlen(Words words, TxnDraft& draft) {
-  draft.Add(GetOp{words[1], false});
+  draft.Add(GetOp{words[1], false, draft.checks_types});
   return FormatNumber;
 }
 
@@ -212,9 +236,10 @@ OpsFormatter TranslateIncrement(Words words, TxnDraft& draft) {
   std::int64_t by = *amount;
   if (Is(words[0].substr(0, 4), "DECR") && __builtin_sub_overflow(std::int64_t{0}, *amount, &by))
     return Failing("ERR decrement would overflow");
-  draft.Add(IncrementOp{words[1], by});
+  draft.Add(IncrementOp{words[1], by, draft.checks_types});
   return [](OpResults ops, const Result&, ValueWriter& out) {
     if (Succeeded(ops.front())) return out.Integer(ops.front().number);
+    if (RefuseWrongType(ops, out)) return;
     out.Error(ops.front().status == OpStatus::kOverflow
                   ? "ERR increment or decrement would overflow"
                   : kNotAnInteger);
@@ -225,7 +250,7 @@ OpsFormatter TranslateMget(Words words, TxnDraft& draft) {
   for (const std::string_view key : words.subspan(1)) draft.Add(GetOp{key});
   return [](OpResults ops, const Result&, ValueWriter& out) {
     out.Array(ops.size());
-    for (const OpResult& get : ops) WriteValue(get, out);
+    for (const OpResult& get : ops) IsCollection(ValueOf(get)) ? out.Null() : WriteValue(get, out);
   };
 }
 
@@ -251,6 +276,13 @@ OpsFormatter TranslateSetNx(Words words, TxnDraft& draft) {
 OpsFormatter TranslateDelete(Words words, TxnDraft& draft) {
   for (const std::string_view key : words.subspan(1)) draft.Add(DeleteOp{key});
   return FormatSuccesses;
+}
+
+OpsFormatter TranslateRename(Words words, TxnDraft& draft) {
+  draft.Add(RenameOp{words[1], words[2]});
+  return [](OpResults ops, const Result&, ValueWriter& out) {
+    Succeeded(ops.front()) ? out.Simple("OK") : out.Error(kNoSuchKey);
+  };
 }
 
 OpsFormatter TranslateExists(Words words, TxnDraft& draft) {

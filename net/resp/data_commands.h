@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "engine/api/node_view.h"
 #include "engine/api/request.h"
 #include "net/resp_codec/value_writer.h"
 
@@ -22,7 +23,12 @@ using Words = std::span<const std::string_view>;  // the command's name first
 struct TxnDraft {
   TxnClock clock;  // only to validate expiry times
   OwnedTxn txn = {};
+  // Whether operations may have `needs_string`. Below cluster version 8 they treat a hash or set as a string.
+  bool checks_types = true;
 
+  static TxnDraft For(const NodeView& view) {
+    return {.clock = view.clock(), .checks_types = view.cluster_version() >= kClusterVersion8};
+  }
   void Add(TxnOp op) { txn.Add(std::move(op)); }
   std::size_t operations() const { return txn->then.size(); }
 };
@@ -44,6 +50,9 @@ struct Databases {
 
 inline constexpr const char* kBadSyntax = "ERR syntax error";
 inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
+inline constexpr const char* kNoSuchKey = "ERR no such key";
+inline constexpr const char* kWrongType =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
 struct ParsedTtl {
   Ttl ttl = {};
   std::string error = {};
@@ -52,10 +61,18 @@ struct ParsedTtl {
 std::optional<ParsedTtl> ParseTtlOption(Words words, std::size_t at, const TxnClock& clock);
 // Writes the error.
 OpsFormatter Failing(std::string error);
+OpsFormatter WrongArity(Words words);
 // Empty for an absent key.
 inline std::string_view ValueOf(const OpResult& get) {
   return get.value ? *get.value : std::string_view();
 }
+// These two return whether they have written the error: if the first operation is kWrongType, or has got a hash or set.
+bool RefuseWrongType(OpResults ops, ValueWriter& out);
+bool RefuseCollection(const OpResult& get, ValueWriter& out);
+// Of the first operation.
+void FormatNumber(OpResults ops, const service::Result& result, ValueWriter& out);
+// By the last operation.
+void FormatOkOrNull(OpResults ops, const service::Result& result, ValueWriter& out);
 
 OpsFormatter TranslateGet(Words words, TxnDraft& draft);
 OpsFormatter TranslateSet(Words words, TxnDraft& draft);
@@ -71,6 +88,7 @@ OpsFormatter TranslateMset(Words words, TxnDraft& draft);
 // SETNX and MSETNX.
 OpsFormatter TranslateSetNx(Words words, TxnDraft& draft);
 OpsFormatter TranslateDelete(Words words, TxnDraft& draft);
+OpsFormatter TranslateRename(Words words, TxnDraft& draft);
 OpsFormatter TranslateExists(Words words, TxnDraft& draft);
 OpsFormatter TranslateType(Words words, TxnDraft& draft);
 OpsFormatter TranslateTtl(Words words, TxnDraft& draft);

@@ -112,12 +112,13 @@ const Endpoint* RedirectOf(const Session& session) {
 }
 
 void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
-  TxnDraft draft{session.node().view.clock()};
+  TxnDraft draft = TxnDraft::For(session.node().view);
   std::size_t bytes = 0;
   for (const std::string_view word : words.subspan(1)) bytes += word.size();
   draft.txn.Reserve(bytes);
   OpsFormatter format = info.translate(words, draft);
   if (draft.operations() == 0) return format({}, {}, session.reply());
+  if (NeedsProcedure(draft)) return RunStep(session, PlanComputation(info, words), words);
   // The service refuses an oversized one, and `Ask` names the limit. Small requests skip the check.
   const SizeLimits sizes = session.node().settings.engine.kv.txn_sizes();
   const bool is_small =
@@ -139,8 +140,7 @@ bool WaitsForEarlier(const Session& session, const CommandInfo& info) {
   if (info.run == RunReset) return true;  // it also ends what those commands open
   if (info.run == nullptr || session.state().multi.is_open) return false;
   if (info.access >= Access::kRead)
-    return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize &&
-           info.run != RunEval;
+    return !info.keys.exist() && info.run != RunKvRange && info.run != RunDbsize;
   // These look up a namespace, which an earlier command may be creating or filling.
   return info.run == RunAuth || info.run == RunHello || info.run == RunSelect ||
          info.run == RunSpaceUse || info.run == RunInfo;
@@ -167,7 +167,7 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
     return session.End();
   }
   if (IsUnserved(session, *info)) return SendToSentinel(session);
-  if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
+  if (!info->keys.exist() && words.size() > kMaxKeylessWords)
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));
   if (session.state().multi.is_open && !RunsDuringMulti(*info)) {

@@ -135,6 +135,7 @@ void SubmitKvWrite(Session& call, service::Execute write, const KvWriteOptions& 
   write.request_id = options.id;
   const auto limit =
       ExceededLimit(Summarize(*write.txn), call.node().settings.engine.kv.txn_sizes());
+  call.NoteNeed(api::NeedOf(write, call.node().members.size()));
   call.Submit(std::move(write), [&node = call.node(), limit, request_id = options.id_text, format](
                                     const service::Result& result, ValueWriter& out) {
     if (const auto error = ResultError(node, result, request_id))
@@ -183,6 +184,7 @@ void RunKvGet(Session& call, Words words) {
   if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *read.txn))
     return call.Fail(*error);
   const auto format = read.shows_versions ? FormatRowWithMeta : FormatRowValue;
+  call.NoteNeed(api::NeedOf(read, call.node().members.size()));
   call.Ask(std::move(read), format);
 }
 

@@ -54,7 +54,10 @@ void Queue(Session& call, Words words, const auto& make) {
 }
 
 ProcedureCaller CallerOf(Session& call) {
-  return {{call.sessions().cursors, call.sessions().caches.cursors}, call.databases()};
+  const auto now = static_cast<std::uint64_t>(call.node().now.wall.ns);
+  return {{call.sessions().cursors, call.sessions().caches.cursors},
+          call.databases(),
+          Mix(Mix(now, call.id().value()), call.commands())};
 }
 
 // No step starts once the transaction has used the time of one script.
@@ -99,17 +102,28 @@ void RunMulti(Session& call, Words /*words*/) {
   Multi& multi = call.state().multi;
   if (multi.is_open) return call.Error("ERR MULTI calls can not be nested");
   multi.is_open = true;
-  multi.draft.clock = call.node().view.clock();
+  multi.draft = TxnDraft::For(call.node().view);
   call.Ok();
+}
+
+bool NeedsProcedure(const TxnDraft& draft) {
+  if (draft.checks_types) return false;
+  const TxnSummary summary = Summarize(*draft.txn);
+  return summary.writes && summary.needs_version8();
 }
 
 void QueueCommand(Session& call, const CommandInfo& info, Words words) {
   Multi& multi = call.state().multi;
   multi.access = std::max(multi.access, info.access);
+  if (info.compute != nullptr && info.access == Access::kWrite)
+    call.NoteNeed(api::ModeNeed::kStrong);
   if (info.compute != nullptr) return RunStep(call, PlanComputation(info, words), words);
   Queue(call, words, [&](TxnDraft& draft) {
     const std::size_t before = draft.operations();
     OpsFormatter format = info.translate(words, draft);
+    const TxnOps& all = draft.txn->then;
+    if (info.access == Access::kWrite)
+      call.NoteNeed(api::NeedOf({{}, {all.begin() + before, all.end()}, {}}));
     return Multi::Queued{std::move(format), draft.operations() - before};
   });
 }
@@ -139,17 +153,21 @@ void RunExec(Session& call, Words /*words*/) {
                               [](const service::Result&, ValueWriter& out) { out.NullArray(); });
   }
   Multi multi = std::exchange(call.state().multi, {});
-  if (std::any_of(multi.commands.begin(), multi.commands.end(),
+  if (NeedsProcedure(multi.draft) ||
+      std::any_of(multi.commands.begin(), multi.commands.end(),
                   [](const Multi::Queued& one) { return one.computation != nullptr; })) {
     return call.Compute(std::make_shared<CommandProcedure>(
         StepsOf(multi, call.node()), CommandProcedure::Form::kArrayOfReplies, call.state().version,
         multi.bytes, CallerOf(call)));
   }
   const bool flushes = api::FindRangeDelete(*multi.draft.txn) != nullptr;
+  const bool has_watches = multi.access >= Access::kWrite && call.connection().is_watching();
+  const api::ModeNeed need = has_watches ? api::ModeNeed::kStrong : api::NeedOf(*multi.draft.txn);
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {
              FormatExec(commands, result, out);
            });
+  call.NoteNeedOfLastRequest(need);
   if (flushes)
     call.AuditLastRequest(
         api::FlushAction(NameOfSpace(call.node(), call.connection().scope().group)));

@@ -20,6 +20,8 @@ void RunExec(Session& call, Words words);
 void RunDiscard(Session& call, Words words);
 void RunWatch(Session& call, Words words);
 void QueueCommand(Session& call, const CommandInfo& info, Words words);
+// Below cluster version 8, a write with a newer operation runs as a procedure, whose commit has only puts and deletes.
+bool NeedsProcedure(const TxnDraft& draft);
 // Runs the step of the command `words` as a procedure, or queues it during MULTI.
 void RunStep(Session& call, PlannedStep step, Words words);
 // Drops the queued commands and the watches, then replies with `format`.

@@ -6,9 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/prefix.h"
 #include "engine/kv/txn.h"
+#include "engine/rows/collection.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
-#include "net/resp/collection.h"
 #include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 

@@ -19,8 +19,9 @@ void WriteInfoOf(const CommandInfo& info, ValueWriter& out) {
   out.Array(6);
   out.Bulk(info.name);
   out.Integer(info.arity);
-  out.Array(1);
+  out.Array(info.keys.count_at == 0 ? 1 : 2);
   out.Simple(NameOf(info.access));
+  if (info.keys.count_at != 0) out.Simple("movablekeys");
   out.Integer(info.keys.first);
   out.Integer(info.keys.last);
   out.Integer(info.keys.step);
@@ -90,6 +91,9 @@ constexpr CommandsOfRelease kCommandsByRelease[] = {
      "cluster.losses hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hscan "
      "hset hsetnx hstrlen hvals ns.late.guards ns.losses sadd scard sismember smembers smismember "
      "srem sscan"},
+    {"0.7.0",
+     "hrandfield ns.hashes sdiff sdiffstore sinter sintercard sinterstore smove spop srandmember "
+     "sunion sunionstore"},
 };
 
 const char* FirstReleaseOf(const CommandInfo& info) {
@@ -185,11 +189,13 @@ void RunCommandCommand(Session& call, Words words) {
     const CommandInfo* const info = FindCommand(rest[0]);
     if (info == nullptr || !HasArity(*info, rest.size())) {
       call.Error("ERR Invalid command specified");
-    } else if (info->keys.first == 0) {
+    } else if (!info->keys.exist()) {
       call.Error("ERR The command has no key arguments");
+    } else if (const std::vector<std::string_view> keys = KeysOf(*info, rest);
+               keys.empty() && info->run != RunEval) {
+      call.Error("ERR Invalid arguments specified for command");
     } else {
       ValueWriter& out = call.reply();
-      const std::vector<std::string_view> keys = KeysOf(*info, rest);
       out.Array(keys.size());
       for (const std::string_view key : keys) out.Bulk(key);
     }

@@ -21,8 +21,9 @@ constexpr std::size_t kMaxRunCommandBytes = 8 << 10;  // a larger one would gain
 
 // The only limit that `command` can still exceed if its arguments are within all of them.
 std::optional<SizeLimit> LimitOnStoredValues(const CommandInfo* command) {
-  if (command == FindCommand("append")) return SizeLimit::kValue;
-  if (command == FindCommand("mget")) return SizeLimit::kBytesReturned;
+  const auto is = [command](const char* name) { return command == FindCommand(name); };
+  if (is("append") || is("hset") || is("hmset") || is("sadd")) return SizeLimit::kValue;
+  if (is("mget") || is("hmget")) return SizeLimit::kBytesReturned;
   return std::nullopt;
 }
 
@@ -384,12 +385,15 @@ void Session::Ask(service::Request&& request, Formatter format) {
 }
 
 void Session::Execute(OwnedTxn txn, OpsFormatter format) {
+  const api::ModeNeed need = api::NeedOf(*txn);
   Submit(service::Execute{std::move(txn)}, nullptr);
+  NoteNeedOfLastRequest(need);
   pending_.back().format_ops = std::move(format);
 }
 
 void Session::Compute(std::shared_ptr<CommandProcedure> procedure) {
   Submit(service::RunProcedure{procedure, procedure->is_exec()}, nullptr);
+  NoteNeed(api::ModeNeed::kNone);  // only its run tells whether it writes
   pending_.back().procedure = std::move(procedure);
 }
 
@@ -410,7 +414,14 @@ void Session::Format(const Pending& pending, const service::Result& result, std:
         .Finish(result);
   }
   RespWriter out(out_, pending.version);
+  if (const auto error = pending.need == api::ModeNeed::kStrongOrLwwHashes
+                             ? HashWriteError(node(), result)
+                             : std::nullopt)
+    return out.Error(error->message());
   if (pending.format) return pending.format(result, out);
+  if (pending.procedure && pending.procedure->needs_strong_mode())
+    node().recent.Note({result.group}, pending.command->name, api::ModeNeed::kStrong,
+                       node().now.mono);
   if (const auto error =
           pending.procedure ? pending.procedure->ModeError(node(), result) : std::nullopt)
     return out.Error(error->message());

@@ -170,6 +170,12 @@ class Session final : public Call {
   // A transaction of one command.
   void Execute(OwnedTxn txn, OpsFormatter format);
   void Compute(std::shared_ptr<CommandProcedure> procedure);
+  // For the dry run of a mode switch: what the running command needs of the selected namespace.
+  void NoteNeed(api::ModeNeed need) {
+    node().recent.Note(connection_.scope(), last_command_, need, node().now.mono);
+  }
+  // Likewise, and for the error if its request is refused.
+  void NoteNeedOfLastRequest(api::ModeNeed need) { NoteNeed(pending_.back().need = need); }
   // Logs the request that was submitted last, with its outcome.
   void AuditLastRequest(api::AuditedAction action);
   // A request of a command that needs several: `next` either replies or submits the next one. Later commands wait.
@@ -227,6 +233,7 @@ class Session final : public Call {
     const CommandInfo* command = nullptr;
     MonoTime since = {};
     std::shared_ptr<CommandProcedure> procedure = {};  // instead of a formatter
+    api::ModeNeed need = api::ModeNeed::kNone;
     bool is_step = false;
     bool awaits_catalogue = false;
     std::size_t step_bytes = 0;

@@ -97,6 +97,7 @@ OpsFormatter TranslateGetRange(Words words, TxnDraft& draft) {
   if (!first || !last) return Failing(kNotAnInteger);
   draft.Add(GetOp{words[1]});
   return [first = *first, last = *last](OpResults ops, const service::Result&, ValueWriter& out) {
+    if (RefuseCollection(ops.front(), out)) return;
     const std::string_view value = ValueOf(ops.front());
     const auto [start, count] = SpanOf(first, last, value.size());
     out.Bulk(value.substr(start, count));
@@ -108,7 +109,7 @@ OpsFormatter TranslateGetBit(Words words, TxnDraft& draft) {
   if (!offset) return Failing(kBadBitOffset);
   draft.Add(GetOp{words[1]});
   return [offset = *offset](OpResults ops, const service::Result&, ValueWriter& out) {
-    out.Integer(BitOf(ValueOf(ops.front()), offset));
+    if (!RefuseCollection(ops.front(), out)) out.Integer(BitOf(ValueOf(ops.front()), offset));
   };
 }
 
@@ -123,6 +124,7 @@ OpsFormatter TranslateBitCount(Words words, TxnDraft& draft) {
   return [=](OpResults ops, const service::Result&, ValueWriter& out) {
     // Redis 7.0 looks at the arguments only if the key exists.
     if (!ops.front().value) return out.Integer(0);
+    if (RefuseCollection(ops.front(), out)) return;
     if (!first || !last) return out.Error(kNotAnInteger);
     if (*first < 0 && *last < *first) return out.Integer(0);
     if (!is_well_formed) return out.Error(kBadSyntax);
@@ -138,9 +140,11 @@ void ComputeSetRange(Computation& call, Words words) {
   if (!offset) return call.reply().Error(kNotAnInteger);
   if (*offset < 0) return call.reply().Error("ERR offset is out of range");
   const std::string_view part = words[3];
+  OpResult stored = call.Run(GetOp{words[1]});
+  if (RefuseCollection(stored, call.reply())) return;
   if (!part.empty() && *offset > kMaxRedisValueBytes - std::ssize(part))
     return call.reply().Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-  std::string value(ValueOf(call.Run(GetOp{words[1]})));
+  std::string value = std::move(stored.value).value_or("");
   if (!part.empty()) {
     if (!GrowTo(call, value, static_cast<std::size_t>(*offset) + part.size())) return;
     value.replace(static_cast<std::size_t>(*offset), part.size(), part);
@@ -154,7 +158,9 @@ void ComputeSetBit(Computation& call, Words words) {
   if (!offset) return call.reply().Error(kBadBitOffset);
   if (words[3] != "0" && words[3] != "1")
     return call.reply().Error("ERR bit is not an integer or out of range");
-  std::string value(ValueOf(call.Run(GetOp{words[1]})));
+  OpResult stored = call.Run(GetOp{words[1]});
+  if (RefuseCollection(stored, call.reply())) return;
+  std::string value = std::move(stored.value).value_or("");
   if (!GrowTo(call, value, *offset / 8 + 1)) return;
   const int before = BitOf(value, *offset);
   if (before != words[3][0] - '0')
@@ -164,8 +170,9 @@ void ComputeSetBit(Computation& call, Words words) {
 }
 
 void ComputeIncrementByFloat(Computation& call, Words words) {
-  const std::optional<long double> number =
-      ParseRedisFloat(call.Run(GetOp{words[1]}).value.value_or("0"));
+  const OpResult stored = call.Run(GetOp{words[1]});
+  if (RefuseCollection(stored, call.reply())) return;
+  const std::optional<long double> number = ParseRedisFloat(stored.value.value_or("0"));
   const std::optional<long double> by = ParseRedisFloat(words[2]);
   if (!number || !by) return call.reply().Error("ERR value is not a valid float");
   if (!std::isfinite(*number + *by))
@@ -175,18 +182,13 @@ void ComputeIncrementByFloat(Computation& call, Words words) {
   call.reply().Bulk(sum);
 }
 
-void ComputeRename(Computation& call, Words words) {
-  const bool may_replace = Is(words[0], "RENAME");
-  const OpResult source = call.Run(GetOp{words[1]});
-  if (!source.value) return call.reply().Error("ERR no such key");
-  const bool moves =
-      words[1] != words[2] &&
-      (may_replace || call.Run(GetOp{words[2], false}).status == OpStatus::kNotFound);
-  if (moves) {
-    call.Put(words[2], *source.value, source.expiry_ms);
-    call.Run(DeleteOp{words[1]});
-  }
-  if (may_replace) return call.reply().Simple("OK");
+void ComputeRenameNx(Computation& call, Words words) {
+  const auto exists = [&call](std::string_view key) {
+    return call.Run(GetOp{key, false}).status == OpStatus::kOk;
+  };
+  if (!exists(words[1])) return call.reply().Error(kNoSuchKey);
+  const bool moves = !exists(words[2]);
+  if (moves) call.Run(RenameOp{words[1], words[2]});
   call.reply().Integer(moves ? 1 : 0);
 }
 

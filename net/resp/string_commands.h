@@ -18,8 +18,7 @@ OpsFormatter TranslateBitCount(Words words, TxnDraft& draft);
 void ComputeSetRange(Computation& call, Words words);
 void ComputeSetBit(Computation& call, Words words);
 void ComputeIncrementByFloat(Computation& call, Words words);
-// RENAME and RENAMENX.
-void ComputeRename(Computation& call, Words words);
+void ComputeRenameNx(Computation& call, Words words);
 void ComputeCopy(Computation& call, Words words);
 void ComputeTime(Computation& call, Words words);
 

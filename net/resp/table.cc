@@ -11,6 +11,7 @@
 #include "net/resp/data_commands.h"
 #include "net/resp/own_commands.h"
 #include "net/resp/sentinel.h"
+#include "net/resp/set_commands.h"
 #include "net/resp/string_commands.h"
 
 namespace quorate {
@@ -27,6 +28,8 @@ constexpr KeyPlaces kOneKey{1, 1, 1};
 constexpr KeyPlaces kTwoKeys{1, 2, 1};
 constexpr KeyPlaces kAllKeys{1, -1, 1};
 constexpr KeyPlaces kEverySecond{1, -1, 2};
+constexpr KeyPlaces kCountedKeys{.count_at = 1};
+constexpr KeyPlaces kScriptKeys{.count_at = 2};
 constexpr KeyPlaces kNoKeys;
 
 // By name.
@@ -133,13 +136,13 @@ constexpr CommandInfo kCommands[] = {
      nullptr, TranslateDelete},
     {"discard", 1, kOpen, kNoKeys, "", "Discards the transaction started with MULTI.", RunDiscard},
     {"echo", 2, kOpen, kNoKeys, "text", "Returns the text.", nullptr, TranslateEcho},
-    {"eval", -3, kWrite, kNoKeys, "script numkeys [key…] [argument…]",
+    {"eval", -3, kWrite, kScriptKeys, "script numkeys [key…] [argument…]",
      "Runs a Lua script atomically.", RunEval},
-    {"eval_ro", -3, kRead, kNoKeys, "script numkeys [key…] [argument…]",
+    {"eval_ro", -3, kRead, kScriptKeys, "script numkeys [key…] [argument…]",
      "As EVAL, but the script cannot write.", RunEval},
-    {"evalsha", -3, kWrite, kNoKeys, "sha1 numkeys [key…] [argument…]",
+    {"evalsha", -3, kWrite, kScriptKeys, "sha1 numkeys [key…] [argument…]",
      "As EVAL, for a cached script.", RunEval},
-    {"evalsha_ro", -3, kRead, kNoKeys, "sha1 numkeys [key…] [argument…]",
+    {"evalsha_ro", -3, kRead, kScriptKeys, "sha1 numkeys [key…] [argument…]",
      "As EVAL_RO, for a cached script.", RunEval},
     {"exec", 1, kOpen, kNoKeys, "", "Executes the queued commands of the transaction atomically.",
      RunExec},
@@ -175,7 +178,7 @@ constexpr CommandInfo kCommands[] = {
     {"hdel", -3, kWrite, kOneKey, "key field…",
      "Removes fields from a hash and returns how many of them existed. The key is deleted with its "
      "last field.",
-     nullptr, nullptr, ComputeRemoveFields},
+     nullptr, TranslateAddOrRemove},
     {"hello", -1, kStranger, kNoKeys, "[2 | 3 [AUTH user password] [SETNAME name]]",
      "Selects the protocol version (RESP2 or RESP3), and optionally authenticates and names the "
      "connection.",
@@ -198,14 +201,17 @@ constexpr CommandInfo kCommands[] = {
      TranslateFieldCount},
     {"hmget", -3, kRead, kOneKey, "key field…", "Returns the values of several fields of a hash.",
      nullptr, TranslateNamedFields},
-    {"hmset", -4, kWrite, kOneKey, "key field value…", "As HSET, but returns OK.", nullptr, nullptr,
-     ComputeHashSet},
+    {"hmset", -4, kWrite, kOneKey, "key field value…", "As HSET, but returns OK.", nullptr,
+     TranslateHashSet},
+    {"hrandfield", -2, kRead, kOneKey, "key [count [WITHVALUES]]",
+     "Returns a random field of a hash, or up to `count` different ones. A negative count allows "
+     "repetition.",
+     nullptr, nullptr, ComputeRandomFields},
     {"hscan", -3, kRead, kOneKey, "key cursor [MATCH pattern] [COUNT n] [NOVALUES]",
      "Returns the cursor 0 and all matching fields of a hash, in one page.", nullptr,
      TranslateFieldScan},
     {"hset", -4, kWrite, kOneKey, "key field value…",
-     "Sets fields of a hash and returns how many of them are new.", nullptr, nullptr,
-     ComputeHashSet},
+     "Sets fields of a hash and returns how many of them are new.", nullptr, TranslateHashSet},
     {"hsetnx", 4, kWrite, kOneKey, "key field value",
      "Sets a field only if it does not exist. Returns 1 if it was set, otherwise 0.", nullptr,
      nullptr, ComputeHashSetNx},
@@ -272,6 +278,11 @@ constexpr CommandInfo kCommands[] = {
      "after START on that node or after the delay. Only pinned connections are then linearizable. "
      "CHECK changes nothing.",
      RunShared<text::ChangeFallback>},
+    {"ns.hashes", 3, kAdmin, kNoKeys, "name LWW | STRONG",
+     "With LWW, eventual mode and fallback accept HSET, HMSET, HDEL, SADD, SREM and RENAME. Each "
+     "then replaces the whole hash or "
+     "set, and the last writer wins. With STRONG, the default, they refuse these commands.",
+     RunShared<text::SetHashWrites>},
     {"ns.history", -2, kAdmin, kNoKeys, "name [ON [REVISIONS n] [BYTES n]]",
      "Returns the revision, size and retention of a namespace's history. ON turns it on for a "
      "strong namespace, which cannot be undone, or changes its retention; 0 means unlimited.",
@@ -303,7 +314,8 @@ constexpr CommandInfo kCommands[] = {
     {"ns.mode", -3, kAdmin, kNoKeys,
      "name strong|eventual [CHECK] [EPOCH n] [WITHOUT node,…] [FORCE]",
      "Switches the mode of a namespace while it is in use. CHECK only reports what would block the "
-     "switch. EPOCH switches only if the namespace is in that epoch. WITHOUT switches to strong "
+     "switch, and which recently used commands the new mode would refuse. EPOCH switches only if "
+     "the namespace is in that epoch. WITHOUT switches to strong "
      "without those members. FORCE switches to eventual although a member owes late writes.",
      RunShared<text::SwitchMode>},
     {"ns.quota", -2, kAdmin, kNoKeys, "name [rows bytes]",
@@ -347,16 +359,14 @@ constexpr CommandInfo kCommands[] = {
      RunReadOnly},
     {"readwrite", 1, kOpen, kNoKeys, "",
      "Ends READONLY: reads of a strong namespace are linearizable again.", RunReadOnly},
-    {"rename", 3, kWrite, kTwoKeys, "key new-key", "Renames a key.", nullptr, nullptr,
-     ComputeRename},
+    {"rename", 3, kWrite, kTwoKeys, "key new-key", "Renames a key.", nullptr, TranslateRename},
     {"renamenx", 3, kWrite, kTwoKeys, "key new-key", "Renames a key unless the new key exists.",
-     nullptr, nullptr, ComputeRename},
+     nullptr, nullptr, ComputeRenameNx},
     {"reset", 1, kStranger, kNoKeys, "",
      "Resets the connection to its initial state, including authentication and namespace.",
      RunReset},
     {"sadd", -3, kWrite, kOneKey, "key member…",
-     "Adds members to a set and returns how many of them are new.", nullptr, nullptr,
-     ComputeAddMembers},
+     "Adds members to a set and returns how many of them are new.", nullptr, TranslateAddOrRemove},
     {"scan", -2, kRead, kNoKeys, "cursor [MATCH pattern] [COUNT n] [TYPE string | hash | set]",
      "Iterates over keys: returns a page of keys and the next cursor. Start with cursor 0; a "
      "returned 0 ends the iteration.",
@@ -365,6 +375,11 @@ constexpr CommandInfo kCommands[] = {
      TranslateFieldCount},
     {"script", -2, kRead, kNoKeys, "LOAD script | EXISTS sha1… | FLUSH",
      "Manages the cached scripts. FLUSH needs `admin` on `*`.", RunScript},
+    {"sdiff", -2, kRead, kAllKeys, "key…",
+     "Returns the members of the first set that none of the others has.", nullptr, nullptr,
+     ComputeSetAlgebra},
+    {"sdiffstore", -3, kWrite, kAllKeys, "destination key…",
+     "Stores the result of SDIFF and returns its size.", nullptr, nullptr, ComputeStoredSetAlgebra},
     {"select", 2, kOpen, kNoKeys, "number",
      "Selects the namespace of the connection by ID. 0 is the namespace of the login or of the "
      "port, otherwise `default`. Such a login or port refuses the IDs of other namespaces. After "
@@ -383,22 +398,45 @@ constexpr CommandInfo kCommands[] = {
      TranslateSetNx},
     {"setrange", 4, kWrite, kOneKey, "key offset value",
      "Overwrites a part of a value and returns the new length.", nullptr, nullptr, ComputeSetRange},
+    {"sinter", -2, kRead, kAllKeys, "key…", "Returns the members that all of the sets have.",
+     nullptr, nullptr, ComputeSetAlgebra},
+    {"sintercard", -3, kRead, kCountedKeys, "numkeys key… [LIMIT n]",
+     "Returns the size of the result of SINTER, or the limit if that is less.", nullptr, nullptr,
+     ComputeIntersectionSize},
+    {"sinterstore", -3, kWrite, kAllKeys, "destination key…",
+     "Stores the result of SINTER and returns its size.", nullptr, nullptr,
+     ComputeStoredSetAlgebra},
     {"sismember", 3, kRead, kOneKey, "key member",
      "Returns 1 if a set has the member, otherwise 0.", nullptr, TranslateFieldExists},
     {"smembers", 2, kRead, kOneKey, "key", "Returns all members of a set.", nullptr,
      TranslateAllFields},
     {"smismember", -3, kRead, kOneKey, "key member…", "As SISMEMBER, for several members.", nullptr,
      TranslateNamedFields},
+    {"smove", 4, kWrite, kTwoKeys, "source destination member",
+     "Moves a member to another set. Returns 1 if the source had it, otherwise 0.", nullptr,
+     nullptr, ComputeMoveMember},
+    {"spop", -2, kWrite, kOneKey, "key [count]",
+     "Removes and returns a random member of a set, or up to `count` of them.", nullptr, nullptr,
+     ComputePopMembers},
+    {"srandmember", -2, kRead, kOneKey, "key [count]",
+     "Returns a random member of a set, or up to `count` different ones. A negative count allows "
+     "repetition.",
+     nullptr, nullptr, ComputeRandomFields},
     {"srem", -3, kWrite, kOneKey, "key member…",
      "Removes members from a set and returns how many of them existed. The key is deleted with its "
      "last member.",
-     nullptr, nullptr, ComputeRemoveFields},
+     nullptr, TranslateAddOrRemove},
     {"sscan", -3, kRead, kOneKey, "key cursor [MATCH pattern] [COUNT n]",
      "Returns the cursor 0 and all matching members of a set, in one page.", nullptr,
      TranslateFieldScan},
     {"strlen", 2, kRead, kOneKey, "key", "Returns the length of a key's value in bytes.", nullptr,
      TranslateStrlen},
     {"substr", 4, kRead, kOneKey, "key start end", "Same as GETRANGE.", nullptr, TranslateGetRange},
+    {"sunion", -2, kRead, kAllKeys, "key…", "Returns the members that any of the sets has.",
+     nullptr, nullptr, ComputeSetAlgebra},
+    {"sunionstore", -3, kWrite, kAllKeys, "destination key…",
+     "Stores the result of SUNION and returns its size.", nullptr, nullptr,
+     ComputeStoredSetAlgebra},
     {"time", 1, kOpen, kNoKeys, "",
      "Returns this node's wall-clock time as Unix seconds and microseconds.", RunTime, nullptr,
      ComputeTime},
@@ -535,6 +573,11 @@ bool HasArity(const CommandInfo& info, std::size_t words) {
 
 std::vector<std::string_view> KeysOf(const CommandInfo& info, Words words) {
   std::vector<std::string_view> keys;
+  if (const auto at = static_cast<std::size_t>(info.keys.count_at); at > 0) {
+    const Words rest = words.subspan(at + 1);
+    const std::int64_t count = ParseInteger(words[at]).value_or(0);
+    if (count > 0 && count <= std::ssize(rest)) keys.assign(rest.begin(), rest.begin() + count);
+  }
   if (info.keys.first == 0) return keys;
   const std::size_t last =
       info.keys.last < 0 ? words.size() - 1 : static_cast<std::size_t>(info.keys.last);

@@ -22,6 +22,9 @@ struct KeyPlaces {
   int first = 0;  // 0: none
   int last = 0;
   int step = 0;
+  int count_at = 0;  // instead, this argument is the number of keys that follow it
+
+  bool exist() const { return first != 0 || count_at != 0; }
 };
 
 // The namespace on which a command needs its access.
@@ -54,6 +57,7 @@ enum class CommandPlace : std::uint8_t { kAlone, kInTransaction };
 // The first word of the error for a command that Quorate lacks: ERR or UNSUPPORTED.
 const char* CodeOfUnknown(std::string_view command, CommandPlace place);
 bool HasArity(const CommandInfo& info, std::size_t words);
+// None if their count is invalid.
 std::vector<std::string_view> KeysOf(const CommandInfo& info, Words words);
 
 // Whether the command looks at the node itself, not through the service, and so must wait until the session's earlier

@@ -20,10 +20,6 @@ constexpr Family kUnsupportedFamilies[] = {
      "lpos lpush lpushx "
      "lrange lrem lset ltrim rpop "
      "rpoplpush rpush rpushx sort sort_ro "},
-    {"commands on several sets",
-     " sdiff sdiffcard sdiffstore sinter sintercard sinterstore smove sunion sunioncard "
-     "sunionstore "},
-    {"random fields and members", " hrandfield spop srandmember "},
     {"TTLs of single fields",
      " hexpire hexpireat hexpiretime hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex "
      "httl saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl "
@@ -56,7 +52,7 @@ constexpr Family kUnsupportedFamilies[] = {
     {"bit fields, bit searches and commands on several strings",
      " bitfield bitfield_ro bitop bitpos lcs "},
     {"these commands of later Redis and Valkey releases",
-     " delex delifeq digest hgetdel himport increx msetex "},
+     " delex delifeq digest hgetdel himport increx msetex sdiffcard sunioncard "},
     {"Redis's encodings and dumps", " dump migrate object restore restore-asking "},
     {"moves between databases", " move swapdb "},
     {"functions", " fcall fcall_ro function "},

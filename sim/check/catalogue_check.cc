@@ -18,6 +18,9 @@ std::string Render(const std::string& bytes) {
             [](const DropNamespace& c) { return absl::StrCat("drop ", c.number.value()); },
             [](const SetCalendar& c) { return absl::StrCat("set calendar ", c.offset_ms); },
             [](const BeginRestore& c) { return absl::StrCat("begin restore of '", c.name, "'"); },
+            [](const SetLwwHashes& c) {
+              return absl::StrCat(c.is_on ? "lww" : "strong", " hashes in ", c.number.value());
+            },
             [](const EndRestore&) { return std::string("end restore"); },
             [](const ChangeMembers& c) {
               return absl::StrCat("add member ", c.add.value(), ", remove ", c.remove.value());

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
+#include "sim/history/reference_fields.h"
 
 namespace quorate::sim {
 namespace {
@@ -71,6 +72,17 @@ void ConflictCheck::CheckRecord(NodeId node, GroupId group, const MapChange& cha
     is_real = has_write(lost, (record.expiry_ms & 1U) != 0) &&
               has_write(record.version, (record.expiry_ms & 2U) != 0) &&
               !DescendsFrom(writes, record.version, lost);
+    // The value of an expired hash or set may be gone already.
+    const auto needs_value = [&](const CreatedWrite& one) {
+      return one.version != lost ||
+             (one.expiry_ms == 0 && ModelCollection::Of(one.value.value_or("")));
+    };
+    const bool lacks_fields =
+        is_real && record.value.empty() && std::ranges::all_of(writes, needs_value);
+    verdicts_.Expect(Check::kConflictIsListed, !lacks_fields, [&] {
+      return absl::StrCat("n", node.value(), " g", group.value(), ": records that ",
+                          WriteName(lost), " of ", key, " has lost, but without its fields");
+    });
   }
   verdicts_.Expect(Check::kConflictIsReal, is_real, [&] {
     return absl::StrCat("n", node.value(), " g", group.value(), ": wrongly records that ",

@@ -45,13 +45,27 @@ std::size_t ReturnedBytes(const service::Result& result) {
 // Whether both modes serve it.
 bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
   const ConnectionRequest& request = submitted.request;
-  const bool is_merged = !request.is_procedure() && shape.is_mergeable;
+  const bool is_merged = !request.is_procedure() && shape.is_mergeable && shape.rewritten.empty();
   if (request.required_mode || submitted.id || shape.is_history || (shape.writes && !is_merged))
     return false;
   if (request.kind == RequestForm::kWrite)
     return request.count == 1 || request.count == kQuorumOfCopies.value();
   return request.level != ConnectionRequest::Level::kLinearizable &&
          (request.span_ns == 0 || request.is_procedure());
+}
+
+// Those that it has declared, or used in its last run. nullopt: it has used a range.
+std::optional<std::set<std::string>> KeysOfProcedure(const SubmittedRequest& submitted,
+                                                     const TxnShape& shape) {
+  std::set<std::string> keys;
+  if (!submitted.request.is_stepwise) keys.insert(shape.keys.begin(), shape.keys.end());
+  const auto [run, place] = submitted.last_run();
+  for (const RoundRun::Step& step : run->members[place].steps) {
+    const TxnShape used = ShapeOf(ExecutedPartOf(DecodedTxn(step.txn), step.result));
+    if (used.has_unnamed_keys) return std::nullopt;
+    keys.insert(used.keys.begin(), used.keys.end());
+  }
+  return keys;
 }
 
 }  // namespace
@@ -155,6 +169,8 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
   later.is_empty_write = shape.writes && !writes && point->by_fallback;
   later.answered_at = verdicts_.event();
   if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
+  if (later.submitted.request.is_procedure() && !later.submitted.request.uses_watches())
+    later.keys = KeysOfProcedure(later.submitted, shape);
   if (shape.history_keys)
     later.keys.emplace(shape.history_keys->begin(), shape.history_keys->end());
   // An attempt may get the result of an earlier one on another connection.

@@ -54,27 +54,67 @@ ModelTxn RunWithShortPages(Txn txn, const TxnResult& told, const ModelRows& rows
   return expected;
 }
 
-// The operations of one transaction on one key.
+// The operations of one transaction on one group of keys.
 struct KeySteps {
   Txn txn;
   std::vector<OpResult> results;
 };
 
-bool StepsYield(const std::vector<KeySteps>& steps, ModelRows rows, const TxnClock& clock,
-                const EntryWrites::Key& told) {
-  std::optional<std::optional<ModelRow>> write;
-  bool is_put = false;
-  for (const KeySteps& step : steps) {
-    const ModelTxn expected = RunReferenceTxn(step.txn, rows, {.clock = clock});
+// A rename joins the groups of its two keys. Any other key is a group by itself.
+class KeyGroups {
+ public:
+  explicit KeyGroups(const TxnBatch& batch) {
+    for (const Txn& txn : batch.txns) {
+      for (const TxnOp& op : txn.then) {
+        const auto* const rename = std::get_if<RenameOp>(&op);
+        if (rename != nullptr && NameOf(rename->key) != NameOf(rename->to))
+          joined_.emplace(NameOf(rename->key), NameOf(rename->to));
+      }
+    }
+  }
+  std::string NameOf(std::string_view key) const {
+    const auto next = joined_.find(key);
+    return next == joined_.end() ? std::string(key) : NameOf(next->second);
+  }
+
+ private:
+  std::map<std::string, std::string, std::less<>> joined_;
+};
+
+struct GroupInEntry {
+  std::vector<KeySteps> steps;
+  std::vector<std::pair<std::string, EntryWrites::Key>> keys;
+};
+
+bool StepsYield(const GroupInEntry& group, ModelRows rows, const TxnClock& clock) {
+  std::map<std::string, std::optional<std::optional<ModelRow>>> writes;
+  std::set<std::string> given_values;
+  for (const KeySteps& step : group.steps) {
+    ModelTxn expected = RunReferenceTxn(step.txn, rows, {.clock = clock});
     if (expected.result.results != step.results) return false;
-    is_put |= !ShapeOf(step.txn).puts.empty();
+    given_values.merge(expected.given_values);
     for (const auto& [key, row] : expected.writes) {
-      write.emplace(row);
+      writes[key].emplace(row);
       rows.erase(key);
       if (row) rows[key] = *row;
     }
   }
-  return write == told.write && told.is_refresh == (write && *write && !is_put);
+  return std::ranges::all_of(group.keys, [&](const auto& one) {
+    const std::optional<std::optional<ModelRow>>& write = writes[one.first];
+    return write == one.second.write &&
+           one.second.is_refresh == (write && *write && !given_values.contains(one.first));
+  });
+}
+
+// Tries each row that the keys from `next` on may have had. `rows` has those of the earlier keys.
+bool StepsYieldOnSomeRows(const GroupInEntry& group, std::size_t next, const ModelRows& rows,
+                          const TxnClock& clock, std::uint64_t now_ms) {
+  if (next == group.keys.size()) return StepsYield(group, UnexpiredAt(rows, now_ms), clock);
+  return std::ranges::any_of(group.keys[next].second.before, [&](const auto& row) {
+    ModelRows more = rows;
+    if (row) more[group.keys[next].first] = *row;
+    return StepsYieldOnSomeRows(group, next + 1, more, clock, now_ms);
+  });
 }
 
 }  // namespace
@@ -110,8 +150,10 @@ bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const Ent
   if (!DecodeTxnResults(reply.results, results) || results.size() > batch.txns.size()) return false;
   std::uint64_t bytes_returned = 0;
   std::uint64_t max_bytes_returned = 0;
-  // Every operation concerns one key, so the keys can be checked one by one.
-  std::map<std::string, std::vector<KeySteps>> steps;
+  // Every operation concerns one group of keys, so the groups can be checked one by one.
+  const KeyGroups key_groups(batch);
+  std::map<std::string, GroupInEntry> groups;
+  for (const auto& one : entry.keys) groups[key_groups.NameOf(one.first)].keys.emplace_back(one);
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (max_bytes_returned != 0 && bytes_returned >= max_bytes_returned) return false;
     // The limit on lookups depends on how much the node has merged of its own writes.
@@ -126,12 +168,11 @@ bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const Ent
       if (std::holds_alternative<BatchOp>(ops[at]) || std::holds_alternative<VersionOp>(ops[at]))
         continue;
       bytes_returned += results[i].results[at].value.value_or("").size();
-      KeySteps& own =
-          of_txn[ShapeOf({.compares = {}, .then = {ops[at]}, .otherwise = {}}).keys.at(0)];
+      KeySteps& own = of_txn[key_groups.NameOf(ShapeOf({{}, {ops[at]}, {}}).keys.at(0))];
       own.txn.then.push_back(ops[at]);
       own.results.push_back(results[i].results[at]);
     }
-    for (auto& [key, own] : of_txn) steps[key].push_back(std::move(own));
+    for (auto& [name, own] : of_txn) groups[name].steps.push_back(std::move(own));
   }
   if (results.size() < batch.txns.size() &&
       (max_bytes_returned == 0 || bytes_returned < max_bytes_returned))
@@ -144,12 +185,8 @@ bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const Ent
     }
   }
   return std::any_of(times.begin(), times.end(), [&](std::uint64_t now_ms) {
-    return std::all_of(entry.keys.begin(), entry.keys.end(), [&](const auto& one) {
-      const auto& before = one.second.before;
-      return std::any_of(before.begin(), before.end(), [&](const std::optional<ModelRow>& row) {
-        const ModelRows rows = row ? ModelRows{{one.first, *row}} : ModelRows{};
-        return StepsYield(steps[one.first], UnexpiredAt(rows, now_ms), batch.clock, one.second);
-      });
+    return std::ranges::all_of(groups, [&](const auto& one) {
+      return StepsYieldOnSomeRows(one.second, 0, {}, batch.clock, now_ms);
     });
   });
 }

@@ -19,7 +19,62 @@ bool IsPlainRequest(const SubmittedRequest& submitted) {
       (request.kind != Kind::kWrite || request.count == 1) && request.span_ns == 0 &&
       (request.level == Level::kDefault || request.level == Level::kLocal);
   return !request.required_mode && !submitted.id && !request.is_procedure() &&
-         request.kind != Kind::kWatch && has_plain_options && IsPlainTxn(DecodedTxn(request.txn));
+         request.kind != Kind::kWatch && has_plain_options &&
+         SuitsFallback(DecodedTxn(request.txn));
+}
+
+// Whether the operation has written its key.
+bool HasWritten(const TxnOp& op, const OpResult& result) {
+  if (std::holds_alternative<PutOp>(op) || std::holds_alternative<DeleteOp>(op)) return true;
+  if (result.status != OpStatus::kOk) return false;
+  if (const auto* const change = std::get_if<ChangeFieldsOp>(&op))
+    return result.number > 0 || (!change->is_set && !change->removes);
+  if (const auto* const rename = std::get_if<RenameOp>(&op)) return rename->key != rename->to;
+  return std::holds_alternative<ExpireOp>(op);
+}
+
+bool HasWritten(const TxnBatch& batch, const std::vector<TxnResult>& results) {
+  for (std::size_t i = 0; i < batch.txns.size(); ++i) {
+    for (std::size_t j = 0; j < batch.txns[i].then.size(); ++j) {
+      if (HasWritten(batch.txns[i].then[j], results.at(i).results.at(j))) return true;
+    }
+  }
+  return false;
+}
+
+// The writes of the batch on these rows. nullopt: the rows give other results.
+std::optional<std::map<std::string, KeyWrite>> WritesOfBatch(const TxnBatch& batch,
+                                                             const std::vector<TxnResult>& results,
+                                                             ModelRows rows) {
+  const auto is_alike = [](const TxnOp& op, const OpResult& a, const OpResult& b) {
+    return std::holds_alternative<DeleteOp>(op) ||
+           (a.status == b.status && a.number == b.number && a.value == b.value);
+  };
+  std::map<std::string, KeyWrite> writes;
+  for (std::size_t i = 0; i < batch.txns.size(); ++i) {
+    const ModelTxn done = RunReferenceTxn(batch.txns[i], rows, {.clock = batch.clock});
+    for (std::size_t j = 0; j < batch.txns[i].then.size(); ++j) {
+      if (!is_alike(batch.txns[i].then[j], done.result.results.at(j), results.at(i).results.at(j)))
+        return std::nullopt;
+    }
+    for (const auto& [key, row] : done.writes) {
+      writes[key] = row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key};
+      rows.erase(key);
+      if (row) rows[key] = *row;
+    }
+  }
+  return writes;
+}
+
+// Whether it holds once some of the rows after `from` that have an expiry time are gone. That depends on the node's clock.
+bool HoldsWithoutExpired(const ModelRows& rows, ModelRows::const_iterator from, ModelRows present,
+                         absl::FunctionRef<bool(const ModelRows&)> holds) {
+  if (from == rows.end()) return holds(present);
+  const ModelRows without = present;
+  present.insert(*from);
+  return HoldsWithoutExpired(rows, std::next(from), std::move(present), holds) ||
+         (from->second.expiry_ms != 0 &&
+          HoldsWithoutExpired(rows, std::next(from), without, holds));
 }
 
 }  // namespace
@@ -272,15 +327,15 @@ OriginAt FallbackCheck::OnResult(const SubmittedRequest& submitted, const servic
   const Txn txn = DecodedTxn(submitted.request.txn);
   if (!ShapeOf(txn).writes) CheckRead(submitted, result, model);
   const auto is_ok = [&](const TxnOp& op) {
-    const auto place = static_cast<std::size_t>(&op - txn.then.data());
-    return !std::holds_alternative<GetOp>(op) && !std::holds_alternative<VersionOp>(op) &&
-           (!std::holds_alternative<ExpireOp>(op) ||
-            told->results.at(place).status == OpStatus::kOk);
+    return HasWritten(op, told->results.at(static_cast<std::size_t>(&op - txn.then.data())));
   };
   if (log == nullptr || (ShapeOf(txn).writes && std::ranges::none_of(txn.then, is_ok))) return {};
   const auto& stored = log->entries[seq.value() - 1].writes;
   for (const auto& write : RunReferenceTxn(txn, {}, {}).writes)
-    expect(Check::kFallbackResult, stored.contains(write.first), "its entry lacks one of its keys");
+    expect(
+        Check::kFallbackResult,
+        stored.contains(write.first) || std::ranges::contains(ShapeOf(txn).rewritten, write.first),
+        "its entry lacks one of its keys");
   return {log->origin, seq};
 }
 
@@ -291,7 +346,11 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
   const auto [log, seq] = NamedBy(submitted.node, submitted.group, result.outcome);
   const Txn txn = DecodedTxn(submitted.request.txn);
   const ModelRows rows = model.RowsFor(txn, applied);
-  for (const ReplyRow& row : RowsSeenBy(txn, std::get<TxnResult>(result.body))) {
+  const auto& told = std::get<TxnResult>(result.body);
+  std::size_t place = 0;  // every operation of a plain read sees one row
+  for (const ReplyRow& row : RowsSeenBy(txn, told)) {
+    const TxnOp& get = txn.then.at(place);
+    const OpResult& got = told.results.at(place++);
     KeyWrite due{row.key};
     if (const Write* const own = InOverlay(log, seq, row.key, applied, model)) {
       if (own->may_be_unreadable || (own->is_forgotten && rows.contains(row.key))) continue;
@@ -299,10 +358,11 @@ void FallbackCheck::CheckRead(const SubmittedRequest& submitted, const service::
     } else if (const auto stored = rows.find(row.key); stored != rows.end()) {
       due = {row.key, stored->second.value, stored->second.expiry_ms};
     }
+    const ModelRows shown{{row.key, {due.value.value_or(""), row.version, due.expiry_ms}}};
     const bool is_right =
         row.version == Version{}
             ? !due.value || due.expiry_ms != 0
-            : due.value && (!row.value || row.value == due.value) && row.expiry_ms == due.expiry_ms;
+            : due.value && RunReferenceTxn({{}, {get}, {}}, shown, {}).result.results.at(0) == got;
     verdicts_.Expect(Check::kFallbackResult, is_right, [&] {
       return absl::StrCat(Render(submitted), " -> ", Render(result), ": fallback must show ",
                           Show(due.value), " at ", RenderBytes(row.key));
@@ -349,7 +409,6 @@ void FallbackContentCheck::OnRequests(NodeId node, const ClientRequests& request
   }
 }
 
-// Whether a key with an expiry time was still there depends on the node's clock, so each refresh says that itself.
 void FallbackContentCheck::OnReply(NodeId node, RequestId id, const Outcome& outcome,
                                    absl::FunctionRef<const ReferenceModel*(GroupId)> model_of) {
   const auto taken = writes_.extract({node, id});
@@ -367,33 +426,26 @@ void FallbackContentCheck::OnReply(NodeId node, RequestId id, const Outcome& out
   });
   const FallbackCheck::Log* const own = log == fallback_.logs().end() ? nullptr : &*log;
   const OriginSeq seq = own == nullptr ? OriginSeq(1) : token.seen.Of(own->origin);
-  std::map<std::string, KeyWrite> due;
-  for (std::size_t i = 0; i < batch.txns.size(); ++i) {
-    const Txn& txn = batch.txns[i];
-    ModelRows rows;
-    for (std::size_t j = 0; i < results.size() && j < results[i].results.size(); ++j) {
-      const auto* const refresh = std::get_if<ExpireOp>(&txn.then[j]);
-      if (refresh == nullptr || results[i].results[j].status != OpStatus::kOk) continue;
-      const std::string key(refresh->key);
-      if (const auto earlier = due.find(key); earlier != due.end()) {
-        if (earlier->second.value)
-          rows[key] = {*earlier->second.value, {}, earlier->second.expiry_ms};
-        continue;
-      }
-      auto shown = fallback_.RowsBefore(own, seq, {{}, {GetOp{key}}, {}}, outcome.serial,
-                                        *model_of(request.group));
-      if (!shown) return;
-      rows.merge(*shown);
-    }
-    for (const auto& [key, row] : RunReferenceTxn(txn, rows, {.clock = batch.clock}).writes)
-      due[key] = row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key};
+  // A batch that writes nothing has no entry, and names the one before it.
+  const OriginSeq next = own == nullptr || HasWritten(batch, results) ? seq : Next(seq);
+  // A key that is only put or deleted may have had any value.
+  ModelRows rows;
+  for (const Txn& txn : batch.txns) {
+    const TxnShape shape = ShapeOf(txn);
+    if (shape.refreshed.empty() && shape.rewritten.empty()) continue;
+    auto shown = fallback_.RowsBefore(own, next, txn, outcome.serial, *model_of(request.group));
+    if (!shown) return;
+    rows.merge(*shown);
   }
-  const bool is_stored =
-      due.empty() ||
-      (own != nullptr && std::ranges::equal(own->entries[seq.value() - 1].writes, due,
-                                            [](const auto& stored, const auto& wanted) {
-                                              return stored.second.write == wanted.second;
-                                            }));
+  const auto is_same = [](const auto& stored, const auto& wanted) {
+    return stored.second.write == wanted.second;
+  };
+  const bool is_stored = HoldsWithoutExpired(rows, rows.begin(), {}, [&](const ModelRows& present) {
+    const auto due = WritesOfBatch(batch, results, present);
+    return due && (due->empty() ||
+                   (own != nullptr &&
+                    std::ranges::equal(own->entries[seq.value() - 1].writes, *due, is_same)));
+  });
   verdicts_.Expect(Check::kFallbackResult, is_stored, [&] {
     return absl::StrCat("n", node.value(), " g", request.group.value(), ": the fallback entry ",
                         Render(token.seen), " differs from the writes that it acknowledges");

@@ -306,6 +306,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
     return std::nullopt;
   SerialPoint point{.era = token.era, .is_eventual = true, .dot = *dot};
   for (const auto& [key, row] : RunReferenceTxn(c.txn, {}, {.clock = StartOf(c.result)}).writes) {
+    if (std::ranges::contains(c.shape.rewritten, key)) continue;  // that depends on the stored rows
     const CreatedWrite* const write = eras_.history.At(era).entries.FindWrite(*dot, key);
     Expect(Check::kEventualResult, write != nullptr, c, "its entry lacks one of its keys");
     if (write == nullptr) return std::nullopt;

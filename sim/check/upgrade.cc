@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
 
 namespace quorate::sim {
 namespace {
@@ -14,6 +16,27 @@ bool SaysItWaits(const Message& message) {
   return has_flag(std::get_if<VoteReply>(&message)) ||
          has_flag(std::get_if<AppendReply>(&message)) ||
          has_flag(std::get_if<SnapshotReply>(&message));
+}
+
+bool HasTypedOperation(const Entry& entry) {
+  Envelope envelope;
+  TxnBatch batch;
+  if (entry.kind != EntryKind::kSizedCommand || !DecodeEnvelope(entry, envelope) ||
+      !DecodeTxnBatch(TxnBatchOf(envelope.command).value_or(""), batch))
+    return false;
+  const auto is_typed = [](const TxnOp& op) {
+    const auto needs_string = [](const auto& one) {
+      if constexpr (requires { one.needs_string; }) {
+        return one.needs_string;
+      } else {
+        return false;
+      }
+    };
+    return op.index() > TxnOp(LeasedPutOp{}).index() || std::visit(needs_string, op);
+  };
+  return std::ranges::any_of(batch.txns, [&](const Txn& txn) {
+    return std::ranges::any_of(txn.then, is_typed) || std::ranges::any_of(txn.otherwise, is_typed);
+  });
 }
 
 }  // namespace
@@ -46,6 +69,8 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, Index index
                               const Entry& entry) {
   if (entry.kind == EntryKind::kRestartHistory && entry.payload.size() > 8)
     ExpectVersion8(replica, "restart of the versions");
+  if (committed_ < kClusterVersion8 && HasTypedOperation(entry))
+    ExpectVersion8(replica, "typed operation");
   const bool is_first = group == kSystemGroup && index == Index(1);
   if (entry.kind != EntryKind::kClusterVersion) {
     verdicts_.Expect(Check::kVersionComesFirst, !is_first, [&] {

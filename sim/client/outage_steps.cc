@@ -66,10 +66,13 @@ void DrawOutageOptions(const ClientContext& context, std::uint32_t client, Group
       request->without = DrawAbsentees(context, group, step.node, choice);
     }
   } else if (auto* const order = std::get_if<ScriptedLateOrder>(&step.what)) {
-    order->kind = static_cast<Order>(PickWeighted(
-        {work.allow_fallback, work.deny_fallback, work.start_fallback, work.clear_late_writes},
-        choice.Bits()));
+    order->kind = static_cast<Order>(
+        PickWeighted({work.allow_fallback, work.deny_fallback, work.start_fallback,
+                      work.clear_late_writes, work.lww_hashes},
+                     choice.Bits()));
     if (order->kind == Order::kAllowFallback) order->after_ns = choice.From(work.fallback_after_ns);
+    if (order->kind == Order::kLwwHashes && choice.Below(8) == 0)
+      order->kind = Order::kStrongHashes;
     if (order->kind == Order::kStartFallback)
       step.node = DrawLeaderless(context, group, step.node, choice);
   }
@@ -78,6 +81,8 @@ void DrawOutageOptions(const ClientContext& context, std::uint32_t client, Group
 service::Request RequestOf(const ScriptedLateOrder& order, const Shared& shared, GroupId group) {
   using enum ScriptedLateOrder::Kind;
   if (order.kind == kStartFallback) return service::StartFallback{group};
+  if (order.kind == kLwwHashes || order.kind == kStrongHashes)
+    return service::ChangeCatalogue{SetLwwHashes{group, order.kind == kLwwHashes}};
   if (order.kind != kClear)
     return service::ChangeFallback{group, order.kind == kAllowFallback, Duration{order.after_ns}};
   const ReferenceModel* const model = shared.serial.model(group);

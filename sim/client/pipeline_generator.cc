@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "engine/eventual/options.h"
+#include "sim/history/reference_fields.h"
 #include "sim/history/reference_txn.h"
 #include "sim/protocols/protocol_client.h"
 
@@ -29,6 +31,8 @@ PipelineGenerator::PipelineGenerator(const RunConfig& config, ChoiceSeed seed, s
       own_(config.workload.connections),
       client_(client),
       keys_(config, seed),
+      has_fields_(own_.shares[static_cast<std::size_t>(ConnectionOp::kFields)] > 0),
+      checks_types_(has_fields_ || UsesRedis(config, client)),
       gap_(seed, "connection.gap", static_cast<std::uint64_t>(nth)),
       step_(seed, "connection.step", static_cast<std::uint64_t>(nth)),
       kind_(seed, "connection.kind", static_cast<std::uint64_t>(nth)),
@@ -81,7 +85,7 @@ std::vector<ScriptedOperation> PipelineGenerator::Turn(
       add(history_.Command(history_of(name_space_)));
       continue;
     }
-    const bool is_history = op >= ConnectionOp::kConfigureHistory && op != ConnectionOp::kProcedure;
+    const bool is_history = op >= ConnectionOp::kConfigureHistory && op < ConnectionOp::kProcedure;
     ConnectionRequest request =
         is_history ? ConnectionRequest{.txn = history_.Request(op, history_of(name_space_))}
                    : NextRequest(op);
@@ -90,7 +94,12 @@ std::vector<ScriptedOperation> PipelineGenerator::Turn(
       request.span_ns = detail_.From(own_.procedure_time_ns);
     request.reads_stale = reads_stale_;
     request.required_mode = is_history ? Mode::kStrong : required_mode_;
-    add(std::move(request));
+    const std::optional<std::string> to_expire = std::exchange(to_expire_, std::nullopt);
+    add(request);
+    if (!to_expire) continue;
+    add(ConnectionRequest{.txn = EncodedTxn({ExpireOp{*to_expire, ExpiringTtl()}}),
+                          .reads_stale = reads_stale_,
+                          .required_mode = required_mode_});
   }
   return steps;
 }
@@ -128,9 +137,13 @@ ConnectionRequest PipelineGenerator::NextRequest(ConnectionOp op) {
     return {.txn = EncodeTxn(txn)};
   }
   is_watching_ = false;
-  for (std::int64_t i = OneIn(16) ? 0 : KeyCount(); i > 0; --i)
-    AddCommand(kQueuedCommands[detail_.Below(kQueuedCommands.size())], txn.then);
+  for (std::int64_t i = OneIn(16) ? 0 : KeyCount(); i > 0; --i) AddQueuedCommand(txn.then);
   return {.kind = kExecuteWatched, .txn = EncodeTxn(txn)};
+}
+
+void PipelineGenerator::AddQueuedCommand(TxnOps& ops) {
+  if (has_fields_ && !OneIn(3)) return AddFieldCommand(ops);
+  AddCommand(kQueuedCommands[detail_.Below(kQueuedCommands.size())], ops);
 }
 
 void PipelineGenerator::AddCommand(ConnectionOp op, TxnOps& ops) {
@@ -138,10 +151,17 @@ void PipelineGenerator::AddCommand(ConnectionOp op, TxnOps& ops) {
   for (std::int64_t i = KeyCount(); i > 0; --i) keys.push_back(Key());
   const std::string_view key = keys.front();
   switch (op) {
-    case ConnectionOp::kSetIf:
-      if (UsesRedis(config_, client_) && OneIn(4)) ops.push_back(GetOp{key});  // the option GET
-      ops.push_back(GuardOp{CompareOf(key)});
-      [[fallthrough]];
+    case ConnectionOp::kSetIf: {
+      const bool gets = UsesRedis(config_, client_) && OneIn(4);  // the option GET
+      if (gets) ops.push_back(GetOp{key, true, true});
+      const TxnCompare compare = CompareOf(key);
+      ops.push_back(GuardOp{compare, 1, checks_types_ && compare.test == TxnCompare::Test::kValue});
+      PutOp put = PutOf(key);
+      put.needs_string = gets;
+      return ops.push_back(put);
+    }
+    case ConnectionOp::kFields:
+      return AddFieldCommand(ops);
     case ConnectionOp::kSet:
       return ops.push_back(PutOf(key));
     case ConnectionOp::kGetAndWrite:
@@ -149,10 +169,10 @@ void PipelineGenerator::AddCommand(ConnectionOp op, TxnOps& ops) {
     case ConnectionOp::kExpire:
       return ops.push_back(ExpireOf(key));
     case ConnectionOp::kIncrement:
-      return ops.push_back(
-          IncrementOp{Key(), OneIn(16) ? std::int64_t{1} << 62 : detail_.Between(-3, 9)});
+      return ops.push_back(IncrementOp{
+          Key(), OneIn(16) ? std::int64_t{1} << 62 : detail_.Between(-3, 9), checks_types_});
     case ConnectionOp::kAppend:
-      return ops.push_back(AppendOp{key, Value({})});
+      return ops.push_back(AppendOp{key, Value({}), checks_types_});
     case ConnectionOp::kSetMany:
       if (OneIn(4)) {  // MSETNX
         for (std::size_t i = 0; i < keys.size(); ++i)
@@ -164,7 +184,10 @@ void PipelineGenerator::AddCommand(ConnectionOp op, TxnOps& ops) {
       for (const std::string_view one : keys) ops.push_back(DeleteOp{one});
       return;
     case ConnectionOp::kGet:
-      for (const std::string_view one : keys) ops.push_back(GetOp{one, !OneIn(6)});
+      for (const std::string_view one : keys) {
+        const bool with_value = !OneIn(6);
+        ops.push_back(GetOp{one, with_value, !with_value && checks_types_ && values_ % 8 == 0});
+      }
       return;
     case ConnectionOp::kCount:
       return ops.push_back(CountOp{});
@@ -193,10 +216,37 @@ void PipelineGenerator::AddCommand(ConnectionOp op, TxnOps& ops) {
 // GETSET, GETDEL or GETEX.
 void PipelineGenerator::AddGetAndWrite(TxnOps& ops) {
   const std::string_view key = Key();
-  ops.push_back(GetOp{key});
-  if (OneIn(2)) return ops.push_back(PutOf(key));
-  if (OneIn(2)) return ops.push_back(DeleteOp{key});
-  ops.push_back(ExpireOf(key));
+  ops.push_back(GetOp{key, true, checks_types_});
+  const auto add = [&](auto write) {
+    write.needs_string = checks_types_;
+    ops.push_back(write);
+  };
+  if (OneIn(2)) return add(PutOf(key));
+  if (OneIn(2)) return add(DeleteOp{key});
+  add(ExpireOf(key));
+}
+
+void PipelineGenerator::AddFieldCommand(TxnOps& ops) {
+  if (OneIn(12)) {
+    const std::string_view from = Key();
+    return ops.push_back(RenameOp{from, OneIn(8) ? from : OneIn(2) ? "t0" : "t1"});
+  }
+  const std::string_view key = KeyOfFields();
+  if (OneIn(10)) return ops.push_back(DeleteOp{key});
+  // Most commands on a key have the same type.
+  const bool is_set = (Crc32c(key) % 3 == 0) != OneIn(12);
+  const bool reads = OneIn(4);
+  const bool removes = !reads && OneIn(4);
+  std::vector<std::string> strings;
+  for (std::int64_t i = reads && OneIn(6) ? 0 : KeyCount(); i > 0; --i) {
+    const std::uint64_t name = detail_.Below(OneIn(2) ? 3 : 14);
+    strings.push_back(name == 0 ? "" : std::to_string(name));
+    if (!is_set && !reads && !removes) strings.push_back(std::to_string(++values_));
+  }
+  const std::string_view list = Keep(JoinStrings(strings));
+  if (reads) return ops.push_back(GetFieldsOp{key, is_set, list});
+  ops.push_back(ChangeFieldsOp{key, is_set, removes, list});
+  if (OneIn(4)) to_expire_ = key;
 }
 
 Txn PipelineGenerator::GeneralTxn() {
@@ -209,7 +259,7 @@ Txn PipelineGenerator::GeneralTxn() {
       } else if (OneIn(6)) {
         ops.push_back(DeleteRangeOp{range.from, range.to});
       } else {
-        AddCommand(kQueuedCommands[detail_.Below(kQueuedCommands.size())], ops);
+        AddQueuedCommand(ops);
       }
     }
     return ops;
@@ -235,9 +285,8 @@ ConnectionRequest PipelineGenerator::ProcedureRequest() {
   Txn txn;
   while (txn.then.empty() || !ShapeOf(txn).suits_procedure) {
     txn = OneIn(3) ? GeneralTxn() : Txn{};
-    AddCommand(
-        OneIn(3) ? ConnectionOp::kGet : kQueuedCommands[detail_.Below(kQueuedCommands.size())],
-        txn.then);
+    OneIn(3) ? AddCommand(ConnectionOp::kGet, txn.then) : AddQueuedCommand(txn.then);
+    while (has_fields_ && OneIn(2)) AddQueuedCommand(txn.then);
   }
   const bool uses_watches = is_watching_ && OneIn(2);
   is_watching_ &= !uses_watches;
@@ -288,6 +337,11 @@ ConnectionRequest PipelineGenerator::WriteWithOptions() {
 std::string_view PipelineGenerator::Key() {
   if (!OneIn(3)) last_key_ = keys_.Pick(detail_.Bits());
   return Keep(last_key_);
+}
+
+// No value returns to a key by renames, so each put still takes effect at most once.
+std::string_view PipelineGenerator::KeyOfFields() {
+  return OneIn(8) ? (OneIn(2) ? "t0" : "t1") : Key();
 }
 
 // An empty one would reach the keys of other clients.

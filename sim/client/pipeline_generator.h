@@ -1,7 +1,7 @@
 // sim/client/pipeline_generator.h — the pipelines of a workload (workload.h).
 //
 // Model: the transactions that the Redis adapter builds for its commands, and general ones. Every operation may meet every
-//   key of keys.h. Values are unique, and some are numbers.
+//   key of keys.h, except that only field commands use the targets of renames. Values are unique, and some are numbers.
 // Invariants: the choices of one client depend on no other client's.
 // Units: virtual nanoseconds.
 #pragma once
@@ -37,7 +37,9 @@ class PipelineGenerator {
   void ChangeScope();
   ConnectionRequest NextRequest(ConnectionOp op);
   void AddCommand(ConnectionOp op, TxnOps& ops);
+  void AddQueuedCommand(TxnOps& ops);
   void AddGetAndWrite(TxnOps& ops);
+  void AddFieldCommand(TxnOps& ops);
   Txn GeneralTxn();
   ConnectionRequest ProcedureRequest();
   ConnectionRequest StepwiseProcedure();
@@ -47,6 +49,7 @@ class PipelineGenerator {
   // The views are valid until the next request.
   std::string_view Keep(std::string text) { return texts_.emplace_back(std::move(text)); }
   std::string_view Key();
+  std::string_view KeyOfFields();
   std::string_view Bound();
   std::string_view Value(std::string_view key);
   std::int64_t KeyCount();
@@ -61,6 +64,8 @@ class PipelineGenerator {
   const ConnectionsConfig& own_;
   const std::uint32_t client_;
   const PipelineKeys keys_;
+  const bool has_fields_;
+  const bool checks_types_;  // as Redis's commands on strings do
   Choice gap_, step_, kind_, detail_;
   HistoryWorkload history_;
   NodeId node_;
@@ -71,6 +76,7 @@ class PipelineGenerator {
   WallTime date_;
   std::uint64_t values_ = 0;
   std::string last_key_;
+  std::optional<std::string> to_expire_;  // by the next command, as after the HSET of a session
   std::map<std::string, std::string, std::less<>> last_put_;  // by key, in any namespace
   std::deque<std::string> texts_;
 };

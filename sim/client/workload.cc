@@ -35,25 +35,25 @@ Workload::Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t clien
   const std::uint64_t entity = ClientKey(client);
   keys_ =
       SkewTable(static_cast<std::uint64_t>(std::max<std::int64_t>(work.keys, 1)), work.skew_parts);
-  shares_ = {
-      work.put,
-      work.get,
-      work.stale_get,
-      work.cas,
-      work.cas_version,
-      work.put_if_absent,
-      work.expiring_put,
-      work.set_expiry,
-      work.increment,
-      work.del,
-      work.batch,
-      work.range,
-      work.transfer,
-      work.drop_namespace,
-      work.switch_mode,
-      work.set_quota,
-      work.replace_member,
-      work.allow_fallback + work.deny_fallback + work.start_fallback + work.clear_late_writes};
+  shares_ = {work.put,
+             work.get,
+             work.stale_get,
+             work.cas,
+             work.cas_version,
+             work.put_if_absent,
+             work.expiring_put,
+             work.set_expiry,
+             work.increment,
+             work.del,
+             work.batch,
+             work.range,
+             work.transfer,
+             work.drop_namespace,
+             work.switch_mode,
+             work.set_quota,
+             work.replace_member,
+             work.allow_fallback + work.deny_fallback + work.start_fallback +
+                 work.clear_late_writes + work.lww_hashes};
   if (std::all_of(shares_.begin(), shares_.end(), [](std::int64_t share) { return share == 0; }))
     shares_[0] = 1;
   sights_.resize(config.namespaces.size());

@@ -125,6 +125,13 @@ CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
               offsets_[index] = Milliseconds(calendar.offset_ms);
               return {CatalogueStatus::kCalendarSet, GroupId(0)};
             },
+            [&](const SetLwwHashes& set) -> CatalogueReply {
+              if (version_ < kClusterVersion8) return {CatalogueStatus::kMalformed, GroupId(0)};
+              const bool lives =
+                  std::ranges::contains(LivingAt(index), set.number, &Namespace::number);
+              return {lives ? CatalogueStatus::kLwwHashesSet : CatalogueStatus::kNotFound,
+                      set.number};
+            },
             [](const BeginRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); },
             [](const EndRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); }},
       *decoded);

@@ -30,13 +30,21 @@ KeyWrite KeyWriteOf(const EventualWrite& write) {
 bool IsPlainTxn(const Txn& txn) {
   const TxnShape shape = ShapeOf(txn);
   const auto is_plain = [&shape](const TxnOp& op) {
-    if (!shape.writes) return std::holds_alternative<GetOp>(op);
+    if (std::holds_alternative<GetOp>(op) || std::holds_alternative<GetFieldsOp>(op)) return true;
+    if (!shape.writes) return false;
     if (const auto* const put = std::get_if<PutOp>(&op)) return put->ttl.kind != Ttl::Kind::kKeep;
     return std::holds_alternative<DeleteOp>(op) || std::holds_alternative<VersionOp>(op) ||
-           std::holds_alternative<ExpireOp>(op) || std::holds_alternative<GetOp>(op);
+           std::holds_alternative<ExpireOp>(op);
   };
   return txn.compares.empty() && (shape.is_mergeable || !shape.writes) &&
          std::ranges::all_of(txn.then, is_plain);
+}
+
+bool SuitsFallback(Txn txn) {
+  for (TxnOp& op : txn.then) {
+    if (!ShapeOf({{}, {op}, {}}).rewritten.empty()) op = DeleteOp{};
+  }
+  return IsPlainTxn(txn);
 }
 
 bool LateModel::Summary::IsOpen(std::uint32_t era) const {

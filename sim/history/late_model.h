@@ -27,6 +27,8 @@ KeyWrite KeyWriteOf(const EventualWrite& write);
 
 // Whether its result promises nothing that another node could contradict.
 bool IsPlainTxn(const Txn& txn);
+// It is plain, apart from the writes that last-writer-wins hashes allow.
+bool SuitsFallback(Txn txn);
 
 class LateModel {
  public:

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <compare>
+#include <cstdlib>
 #include <span>
 #include <type_traits>
 
 #include "sim/history/evidence.h"
+#include "sim/history/reference_fields.h"
 
 namespace quorate::sim {
 namespace {
@@ -19,7 +21,7 @@ constexpr std::int64_t kMinInteger = std::numeric_limits<std::int64_t>::min();
 struct ShapeBuilder {
   TxnShape shape;
   std::size_t gets = 0;
-  std::size_t blind_writes = 0;
+  std::size_t last_writer_wins = 0;
   std::size_t without_rows = 0;
 
   template <class Field>
@@ -59,8 +61,16 @@ struct ShapeBuilder {
         !std::is_same_v<Op, CountOp> && !std::is_same_v<Op, LeasedPutOp> && !requires {
       op.steps;
     };
-    gets += std::is_same_v<Op, GetOp> ? 1 : 0;
-    blind_writes += std::is_same_v<Op, PutOp> || std::is_same_v<Op, DeleteOp> ? 1 : 0;
+    gets += std::is_same_v<Op, GetOp> || std::is_same_v<Op, GetFieldsOp> ? 1 : 0;
+    if constexpr (std::is_same_v<Op, PutOp> || std::is_same_v<Op, DeleteOp>) {
+      last_writer_wins += op.needs_string ? 0 : 1;
+      shape.is_blind &= !op.needs_string;
+    }
+    if constexpr (std::is_same_v<Op, ChangeFieldsOp> || std::is_same_v<Op, RenameOp>) {
+      ++last_writer_wins;
+      shape.rewritten.emplace_back(op.key);
+    }
+    if constexpr (std::is_same_v<Op, RenameOp>) shape.rewritten.emplace_back(op.to);
     if constexpr (std::is_same_v<Op, ExpireOp>) {
       const bool has_condition = op.if_persistent || op.if_later || op.if_earlier ||
                                  (op.if_expiring && op.ttl.kind != Ttl::Kind::kNone);
@@ -135,7 +145,7 @@ class ReferenceRun {
     for (const TxnOp& op : BranchOf(txn, done_.result.status)) {
       OpResult result{.status = OpStatus::kSkipped};
       if (skipped_ == 0) {
-        result = std::visit([&](const auto& one) { return Do(one); }, op);
+        result = std::visit([&](const auto& one) { return DoIfTypeFits(one); }, op);
       } else {
         --skipped_;
       }
@@ -154,6 +164,21 @@ class ReferenceRun {
   }
 
  private:
+  template <class Op>
+  OpResult DoIfTypeFits(const Op& op) {
+    if constexpr (requires { op.needs_string; }) {
+      const std::string key = sim::ShapeOf(Txn{{}, {op}, {}}).keys.at(0);
+      if (op.needs_string && rows_.contains(key) && ModelCollection::Of(rows_.at(key).value)) {
+        if constexpr (requires { op.skip; }) skipped_ = op.skip;
+        return WrongType(*LookUp(key));
+      }
+    }
+    return Do(op);
+  }
+  static OpResult WrongType(const ModelRow& row) {
+    return {.status = OpStatus::kWrongType, .version = row.version, .expiry_ms = row.expiry_ms};
+  }
+
   OpResult Do(const GetOp& op) {
     const ModelRow* const row = LookUp(op.key);
     if (row == nullptr) return {.status = OpStatus::kNotFound};
@@ -198,6 +223,7 @@ class ReferenceRun {
 
   OpResult Do(const PutOp& op) {
     StoreWithTtl(op.key, std::string(op.value), op.ttl, LookUp(op.key));
+    done_.given_values.emplace(op.key);
     return {};
   }
 
@@ -267,6 +293,71 @@ class ReferenceRun {
     return {};
   }
 
+  OpResult Do(const GetFieldsOp& op) {
+    const ModelRow* const row = RowOfFields(op.key, op.is_set);
+    if (row == nullptr) return {.status = OpStatus::kNotFound};
+    std::optional<ModelCollection> collection = ModelCollection::Of(row->value);
+    if (!collection || collection->is_set != op.is_set) return WrongType(*row);
+    OpResult result{.number = std::ssize(collection->fields),
+                    .version = row->version,
+                    .expiry_ms = row->expiry_ms};
+    for (const std::string& name : SplitStrings(op.names)) {
+      const std::string* const value = collection->Find(name);
+      result.value = result.value.value_or("") +
+                     (value == nullptr ? std::string(1, '\0') : '\1' + JoinStrings({*value}));
+    }
+    done_.bytes_returned += result.value.value_or("").size();
+    return result;
+  }
+
+  OpResult Do(const ChangeFieldsOp& op) {
+    const ModelRow* const row = RowOfFields(op.key, op.is_set);
+    std::optional<ModelCollection> collection =
+        row == nullptr ? ModelCollection{op.is_set} : ModelCollection::Of(row->value);
+    if (!collection || collection->is_set != op.is_set) return WrongType(*row);
+    auto& fields = collection->fields;
+    const std::int64_t before = std::ssize(fields);
+    const std::vector<std::string> strings = SplitStrings(op.fields);
+    const std::size_t step = op.is_set || op.removes ? 1 : 2;
+    for (std::size_t i = 0; i + step <= strings.size(); i += step) {
+      const auto field = std::ranges::find(fields, strings[i], [](auto& one) { return one.first; });
+      if (op.removes) {
+        if (field != fields.end()) fields.erase(field);
+        continue;
+      }
+      auto& stored = field == fields.end() ? fields.emplace_back(strings[i], "") : *field;
+      if (!op.is_set) stored.second = strings[i + 1];
+    }
+    const std::int64_t change = std::abs(std::ssize(fields) - before);
+    if (change > 0 && fields.empty()) {
+      Remove(op.key);
+    } else if (change > 0 || (step == 2 && strings.size() >= 2)) {
+      Update(op.key, collection->Encoded(), row);
+    }
+    return {.number = change};
+  }
+
+  OpResult Do(const RenameOp& op) {
+    const ModelRow* const row = LookUp(op.key);
+    if (row == nullptr) return {.status = OpStatus::kNotFound};
+    if (op.key == op.to) return {};
+    LookUp(op.to);
+    Store(op.to, row->value, row->expiry_ms);
+    done_.given_values.emplace(op.to);
+    Remove(op.key);
+    return {};
+  }
+
+  // A collection counts towards the limit only once.
+  const ModelRow* RowOfFields(std::string_view key, bool is_set) {
+    const auto row = rows_.find(key);
+    if (row == rows_.end()) return nullptr;
+    const std::optional<ModelCollection> collection = ModelCollection::Of(row->second.value);
+    const bool is_free =
+        collection && collection->is_set == is_set && !found_collections_.emplace(key).second;
+    return is_free ? &row->second : LookUp(key);
+  }
+
   bool IsTrue(const TxnCompare& compare) {
     if (compare.test == TxnCompare::Test::kKeyCount) {
       const std::vector<std::string> keys = KeysBetween(compare.key, compare.value);
@@ -309,6 +400,7 @@ class ReferenceRun {
   }
   void Update(std::string_view key, std::string value, const ModelRow* row) {
     longest_value_ = std::max(longest_value_, value.size());
+    done_.given_values.emplace(key);
     Store(key, std::move(value), row == nullptr ? 0 : row->expiry_ms);
   }
   void Store(std::string_view key, std::string value, std::uint64_t expiry_ms) {
@@ -343,6 +435,7 @@ class ReferenceRun {
   std::uint64_t skipped_ = 0;  // operations still to skip
   std::size_t longest_value_ = 0;
   std::size_t visits_ = 0;
+  std::set<std::string> found_collections_;
 };
 
 }  // namespace
@@ -376,7 +469,7 @@ TxnShape ShapeOf(const Txn& txn) {
   const std::size_t others =
       txn.then.size() - std::min(txn.then.size(), shape.refreshed.size() + builder.without_rows);
   shape.is_mergeable = shape.writes && shape.operations == txn.then.size() &&
-                       (others == builder.gets || others == builder.blind_writes);
+                       (others == builder.gets || others == builder.last_writer_wins);
   return std::move(shape);
 }
 
@@ -395,6 +488,23 @@ KvReply ReplyToBatch(const std::vector<TxnResult>& results) {
   return reply;
 }
 
+Txn ExecutedPartOf(const Txn& txn, const TxnResult& result) {
+  const std::span<const TxnOp> ops = BranchOf(txn, result.status);
+  const auto is_empty_range = [](const auto& op) {
+    if constexpr (requires { op.from; }) {
+      return !op.to.empty() && op.from >= op.to;
+    } else {
+      return false;
+    }
+  };
+  Txn executed;
+  for (std::size_t i = 0; i < std::min(ops.size(), result.results.size()); ++i) {
+    if (result.results[i].status != OpStatus::kSkipped && !std::visit(is_empty_range, ops[i]))
+      executed.then.push_back(ops[i]);
+  }
+  return executed;
+}
+
 std::vector<ReplyRow> RowsSeenBy(const Txn& txn, const TxnResult& result) {
   const std::span<const TxnOp> ops = BranchOf(txn, result.status);
   std::vector<ReplyRow> rows;
@@ -403,6 +513,9 @@ std::vector<ReplyRow> RowsSeenBy(const Txn& txn, const TxnResult& result) {
     const auto* const get = std::get_if<GetOp>(&ops[i]);
     if (get != nullptr && one.status != OpStatus::kSkipped)
       rows.push_back({std::string(get->key), one.version, one.value, one.expiry_ms});
+    const auto* const fields = std::get_if<GetFieldsOp>(&ops[i]);
+    if (fields != nullptr && one.status != OpStatus::kSkipped)
+      rows.push_back({std::string(fields->key), one.version, std::nullopt, one.expiry_ms});
     rows.insert(rows.end(), one.rows.begin(), one.rows.end());
   }
   return rows;

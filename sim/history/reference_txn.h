@@ -28,10 +28,13 @@ struct TxnShape {
   SizeLimits sizes;  // the smallest limits that admit it
   bool writes = false;
   bool is_blind = true;
-  bool is_mergeable = false;  // an eventual namespace takes it as a write
+  bool is_mergeable =
+      false;  // an eventual namespace with last-writer-wins hashes takes it as a write
   bool suits_procedure = true;
   std::vector<std::string>
-      refreshed;                  // keys whose expiry time it sets without a condition, or removes
+      refreshed;  // keys whose expiry time it sets without a condition, or removes
+  std::vector<std::string>
+      rewritten;                  // keys whose fields it changes, or that it renames from or to
   bool has_unnamed_keys = false;  // a range or a count
   bool sets_expiry = false;
   bool has_relative_ttl = false;
@@ -84,6 +87,7 @@ struct ModelTxn {
   std::size_t bytes_returned = 0;
   std::size_t bytes_looked_up = 0;
   std::map<std::string, std::int64_t> leases = {};  // of these writes
+  std::set<std::string> given_values = {};          // the keys that got more than an expiry time
   BatchOp batch = {};
   bool deletes_range = false;
 };
@@ -96,6 +100,8 @@ constexpr std::size_t BytesOfAQuery(const KvLimits& limits) { return 4 * limits.
 // The reply to a batch with these results. Requires: there is at least one.
 KvReply ReplyToBatch(const std::vector<TxnResult>& results);
 
+// The operations that have run, except for empty ranges.
+Txn ExecutedPartOf(const Txn& txn, const TxnResult& result);
 // What the results say about stored rows. An absent key has version {}; a value that was not requested is nullopt.
 std::vector<ReplyRow> RowsSeenBy(const Txn& txn, const TxnResult& result);
 // The first count of keys among the results.

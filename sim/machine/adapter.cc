@@ -27,6 +27,28 @@ service::Consistency ConsistencyOf(ConnectionRequest::Level level) {
   UNREACHABLE("closed list");
 }
 
+// What a Redis session makes of the same commands below cluster version 8.
+void FitToVersion7(ConnectionRequest& request) {
+  using enum ConnectionRequest::Kind;
+  Txn txn = DecodedTxn(request.txn);
+  const TxnSummary summary = Summarize(txn);
+  if ((request.kind != kExecute && request.kind != kExecuteWatched) || !summary.needs_version8())
+    return;
+  const bool is_procedure = summary.writes && summary.has_new_operation;
+  const auto fit = [is_procedure](TxnOp& op) {
+    if (is_procedure && std::holds_alternative<CountOp>(op)) op = GetOp{"s"};
+    std::visit(
+        [](auto& one) {
+          if constexpr (requires { one.needs_string; }) one.needs_string = false;
+        },
+        op);
+  };
+  std::ranges::for_each(txn.then, fit);
+  std::ranges::for_each(txn.otherwise, fit);
+  request.txn = EncodeTxn(txn);
+  if (is_procedure) request.kind = request.uses_watches() ? kProcedureWatched : kProcedure;
+}
+
 service::Request ServiceRequestOf(SubmittedRequest& submitted, SimulatedThread& thread) {
   const ConnectionRequest& request = submitted.request;
   const Txn txn = DecodedTxn(request.txn);
@@ -396,6 +418,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
     link.may_have_result = true;
     return;
   }
+  if (host_->replica().cluster_version() < kClusterVersion8) FitToVersion7(data.request);
   SubmittedRequest submitted{.request = std::move(data.request),
                              .node = node_,
                              .group = group,

@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "sim/history/reference_fields.h"
 #include "sim/protocols/relay.h"
 
 namespace quorate::sim::redis {
@@ -16,6 +17,8 @@ using Ops = std::span<const TxnOp>;
 using Test = TxnCompare::Test;
 
 constexpr const char* kNoInteger = "-ERR value is not an integer or out of range\r\n";
+constexpr const char* kOtherType =
+    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 constexpr std::int64_t kNsPerMs = 1'000'000;
 
 // ---- replies -------------------------------------------------------------------------------------------
@@ -43,6 +46,12 @@ std::string VersionText(const Version& version) {
 std::string OkReply(const Answer& /*a*/) { return kOk; }
 std::string ValueReply(const Answer& a) { return BulkOrNull(a, a.ops[0].value); }
 std::string NumberReply(const Answer& a) { return Line(":", a.ops[0].number); }
+std::optional<ModelCollection> CollectionOf(const OpResult& get) {
+  return ModelCollection::Of(get.value.value_or(""));
+}
+std::string StringReply(const Answer& a) {
+  return CollectionOf(a.ops[0]) ? kOtherType : ValueReply(a);
+}
 std::string CountReply(const Answer& a) { return Line(":", std::ranges::count_if(a.ops, IsOk)); }
 
 // ---- operations ----------------------------------------------------------------------------------------
@@ -114,14 +123,18 @@ std::optional<Command> AsSet(Ops ops, Wording& wording) {
     if (count == 1 && !time->is_unix && wording.OneIn(2))
       words = WordsOf(time->is_in_seconds ? "SETEX" : "PSETEX", put->key, time->number, put->value);
   }
+  std::set<std::size_t> of_strings;
+  if (guard != nullptr && guard->compare.test == Test::kValue) of_strings = {count - 2};
   if (get == nullptr)
-    return Command{words, [](const Answer& a) { return IsOk(a.ops[0]) ? kOk : Null(a); }, count};
+    return Command{words, [](const Answer& a) { return IsOk(a.ops[0]) ? kOk : Null(a); }, count,
+                   of_strings};
+  of_strings.insert({0, count - 1});
   if (words.size() == 3 && wording.OneIn(2)) {
     words[0] = "GETSET";
   } else {
     words.insert(wording.OneIn(2) ? words.begin() + 3 : words.end(), "GET");
   }
-  return Command{words, ValueReply, count};
+  return Command{words, ValueReply, count, of_strings};
 }
 
 std::optional<Command> AsSetMany(Ops ops, Wording& wording) {
@@ -151,13 +164,14 @@ std::optional<Command> AsGetAndWrite(Ops ops, Wording& /*wording*/) {
   const auto* const get = OpAt<GetOp>(ops, 0);
   if (get == nullptr || !get->with_value) return {};
   if (OpAt<DeleteOp>(ops, 1, get->key) != nullptr)
-    return Command{WordsOf("GETDEL", get->key), ValueReply, 2};
+    return Command{WordsOf("GETDEL", get->key), ValueReply, 2, {0, 1}};
   const auto* const expire = OpAt<ExpireOp>(ops, 1, get->key);
   if (expire == nullptr) return {};
-  if (IsPersist(*expire)) return Command{WordsOf("GETEX", get->key, "PERSIST"), ValueReply, 2};
+  if (IsPersist(*expire))
+    return Command{WordsOf("GETEX", get->key, "PERSIST"), ValueReply, 2, {0, 1}};
   const std::optional<Time> time = TimeOf(expire->ttl);
   if (!time || expire->ttl.ms <= 0 || !HasNoCondition(*expire)) return {};
-  return Command{WordsOf("GETEX", get->key, time->option(), time->number), ValueReply, 2};
+  return Command{WordsOf("GETEX", get->key, time->option(), time->number), ValueReply, 2, {0, 1}};
 }
 
 // The items from `first` to `last`. Negative positions count from the end, and stop at the first item.
@@ -179,16 +193,34 @@ std::string BinaryDigits(const std::string& bytes) {
   return digits;
 }
 
+std::string TypeReply(const Answer& a) {
+  const std::optional<ModelCollection> collection = CollectionOf(a.ops[0]);
+  if (collection) return Line("+", collection->is_set ? "set" : "hash");
+  return Line("+", IsOk(a.ops[0]) ? "string" : "none");
+}
+
+std::string WholeHashReply(const Answer& a) {
+  const ModelCollection hash = CollectionOf(a.ops[0]).value_or(ModelCollection{IsOk(a.ops[0])});
+  if (hash.is_set) return kOtherType;
+  std::string reply =
+      a.is_resp3 ? Line("%", hash.fields.size()) : Line("*", 2 * hash.fields.size());
+  for (const auto& [name, value] : hash.fields) reply += Bulk(name) + Bulk(value);
+  return reply;
+}
+
 Command ReadOfValue(std::string_view key, Wording& wording) {
-  if (!wording.OneIn(3)) return {WordsOf(wording.OneIn(8) ? "GETEX" : "GET", key), ValueReply, 1};
-  if (wording.OneIn(8))
-    return {WordsOf("TYPE", key),
-            [](const Answer& a) { return Line("+", IsOk(a.ops[0]) ? "string" : "none"); }, 1};
+  if (!wording.OneIn(3)) return {WordsOf(wording.OneIn(8) ? "GETEX" : "GET", key), StringReply, 1};
+  if (wording.OneIn(8)) return {WordsOf("TYPE", key), TypeReply, 1};
+  if (wording.OneIn(4)) return {WordsOf("HGETALL", key), WholeHashReply, 1};
   const std::int64_t first = static_cast<std::int64_t>(wording.Below(48)) - 24;
   const std::int64_t last = static_cast<std::int64_t>(wording.Below(48)) - 24;
   const auto of_value = [](Words words, auto reply) {
     return Command{std::move(words),
-                   [reply](const Answer& a) { return reply(a.ops[0].value.value_or("")); }, 1};
+                   [reply](const Answer& a) {
+                     return CollectionOf(a.ops[0]) ? kOtherType
+                                                   : reply(a.ops[0].value.value_or(""));
+                   },
+                   1};
   };
   const auto ones = [](const std::string& digits) {
     return Line(":", std::ranges::count(digits, '1'));
@@ -211,7 +243,6 @@ Command ReadOfValue(std::string_view key, Wording& wording) {
 }
 
 Command ReadWithoutValue(std::string_view key, Wording& wording) {
-  if (wording.OneIn(8)) return {WordsOf("STRLEN", key), NumberReply, 1};
   const bool is_in_seconds = wording.OneIn(2);
   const bool is_unix = wording.OneIn(2);
   const auto reply = [=](const Answer& a) {
@@ -231,15 +262,18 @@ Command ReadWithoutValue(std::string_view key, Wording& wording) {
 std::optional<Command> AsGet(Ops ops, Wording& wording) {
   const auto* const first = OpAt<GetOp>(ops, 0);
   if (first == nullptr) return {};
+  if (first->needs_string && !first->with_value)
+    return Command{WordsOf("STRLEN", first->key), NumberReply, 1, {0}};
   Words words = {"MGET"};
-  for (const GetOp* get = first; get != nullptr && get->with_value == first->with_value;
+  for (const GetOp* get = first; get != nullptr && get->with_value == first->with_value &&
+                                 (get == first || !get->needs_string);
        get = OpAt<GetOp>(ops, words.size() - 1))
     AddWords(words, get->key);
   if (words.size() == 2 && !wording.OneIn(8))
     return (first->with_value ? ReadOfValue : ReadWithoutValue)(first->key, wording);
   const auto values = [](const Answer& a) {
     std::string reply = Line("*", a.ops.size());
-    for (const OpResult& op : a.ops) reply += BulkOrNull(a, op.value);
+    for (const OpResult& op : a.ops) reply += CollectionOf(op) ? Null(a) : BulkOrNull(a, op.value);
     return reply;
   };
   if (first->with_value) return Command{words, values, words.size() - 1};
@@ -256,7 +290,7 @@ std::optional<Command> AsDelete(Ops ops, Wording& wording) {
 
 std::optional<Command> AsUpdate(Ops ops, Wording& wording) {
   if (const auto* const append = OpAt<AppendOp>(ops, 0))
-    return Command{WordsOf("APPEND", append->key, append->suffix), NumberReply, 1};
+    return Command{WordsOf("APPEND", append->key, append->suffix), NumberReply, 1, {0}};
   const auto* const op = OpAt<IncrementOp>(ops, 0);
   if (op == nullptr) return {};
   Words words = WordsOf("INCRBY", op->key, std::to_string(op->by));
@@ -267,7 +301,7 @@ std::optional<Command> AsUpdate(Ops ops, Wording& wording) {
     if (a.ops[0].status == OpStatus::kNotANumber) return kNoInteger;
     return IsOk(a.ops[0]) ? NumberReply(a) : "-ERR increment or decrement would overflow\r\n";
   };
-  return Command{words, reply, 1};
+  return Command{words, reply, 1, {0}};
 }
 
 std::optional<Command> AsExpire(Ops ops, Wording& /*wording*/) {
@@ -287,23 +321,78 @@ std::optional<Command> AsExpire(Ops ops, Wording& /*wording*/) {
   return Command{words, CountReply, 1};
 }
 
-std::optional<Command> FirstCommand(Ops ops, Wording& wording) {
-  for (const auto form : {AsSetMany, AsSet, AsGetAndWrite, AsGet, AsDelete, AsUpdate, AsExpire}) {
-    if (std::optional<Command> command = form(ops, wording)) return command;
+std::optional<Command> AsGetFields(Ops ops, Wording& wording) {
+  const auto* const op = OpAt<GetFieldsOp>(ops, 0);
+  if (op == nullptr) return {};
+  const Words names = SplitStrings(op->names);
+  if (names.empty())
+    return Command{WordsOf(op->is_set ? "SCARD" : "HLEN", op->key), NumberReply, 1};
+  const bool is_list = names.size() > 1 || wording.OneIn(4);
+  const bool has_values = !op->is_set && (is_list || !wording.OneIn(4));
+  Words words = WordsOf(is_list ? "SMISMEMBER" : "SISMEMBER", op->key);
+  if (!op->is_set) words[0] = is_list ? "HMGET" : has_values ? "HGET" : "HEXISTS";
+  words.insert(words.end(), names.begin(), names.end());
+  const auto reply = [=, count = names.size()](const Answer& a) {
+    std::string replies = is_list ? Line("*", count) : "";
+    const std::string found = a.ops[0].value.value_or(std::string(count, '\0'));
+    for (Decoder in(found); in.ok() && in.left() > 0;) {
+      std::optional<std::string> value;
+      if (in.U8() == 1) value = in.Bytes();
+      replies += has_values ? BulkOrNull(a, value) : Line(":", value ? 1 : 0);
+    }
+    return replies;
+  };
+  return Command{words, reply, 1};
+}
+
+std::optional<Command> AsHashWrite(Ops ops, Wording& wording) {
+  if (const auto* const rename = OpAt<RenameOp>(ops, 0)) {
+    const auto reply = [](const Answer& a) {
+      return IsOk(a.ops[0]) ? kOk : "-ERR no such key\r\n";
+    };
+    return Command{WordsOf("RENAME", rename->key, rename->to), reply, 1};
+  }
+  const auto* const op = OpAt<ChangeFieldsOp>(ops, 0);
+  if (op == nullptr || op->fields.empty()) return {};
+  Words words = WordsOf(op->removes ? "SREM" : "SADD", op->key);
+  if (!op->is_set) words[0] = op->removes ? "HDEL" : wording.OneIn(3) ? "HMSET" : "HSET";
+  for (std::string& word : SplitStrings(op->fields)) words.push_back(std::move(word));
+  return Command{words, words[0] == "HMSET" ? OkReply : NumberReply, 1};
+}
+
+bool NeedsString(const TxnOp& op) {
+  return Summarize({.compares = {}, .then = {op}, .otherwise = {}}).needs_string;
+}
+
+std::optional<Command> FirstCommand(Ops ops, ClusterVersion version, Wording& wording) {
+  for (const auto form : {AsSetMany, AsSet, AsGetAndWrite, AsGet, AsDelete, AsUpdate, AsExpire,
+                          AsGetFields, AsHashWrite}) {
+    std::optional<Command> command = form(ops, wording);
+    if (!command) continue;
+    bool has_its_types = true;
+    for (std::size_t i = 0; i < command->operations; ++i)
+      has_its_types &=
+          NeedsString(ops[i]) == (version >= kClusterVersion8 && command->of_strings.contains(i));
+    if (!has_its_types) continue;
+    command->reply = [reply = std::move(command->reply)](const Answer& a) {
+      return a.ops[0].status == OpStatus::kWrongType ? kOtherType : reply(a);
+    };
+    return command;
   }
   return {};
 }
 
 // ---- requests ------------------------------------------------------------------------------------------
 
-std::optional<Command> AsMulti(Ops ops, Wording& wording, std::vector<Immediate>& before) {
+std::optional<Command> AsMulti(Ops ops, ClusterVersion version, Wording& wording,
+                               std::vector<Immediate>& before) {
   std::vector<Command> queued;
   for (Ops rest = ops; !rest.empty(); rest = rest.subspan(queued.back().operations)) {
     if (wording.OneIn(8)) {
       const Immediate extra = CommandWithoutEffect(wording);
       queued.push_back({extra.words, [extra](const Answer& /*a*/) { return extra.reply; }});
     }
-    std::optional<Command> command = FirstCommand(rest, wording);
+    std::optional<Command> command = FirstCommand(rest, version, wording);
     if (!command) return {};
     queued.push_back(*std::move(command));
   }
@@ -394,15 +483,15 @@ std::optional<Command> AsKvPut(const service::Execute& write) {
   return Command{words, reply, 2};
 }
 
-std::optional<Command> AsExecute(const service::Execute& execute, Wording& wording,
-                                 std::vector<Immediate>& before) {
+std::optional<Command> AsExecute(const service::Execute& execute, ClusterVersion version,
+                                 Wording& wording, std::vector<Immediate>& before) {
   const Ops ops = execute.txn->then;
   const bool has_branches = !execute.txn->compares.empty() || !execute.txn->otherwise.empty();
   if (execute.shows_versions)
     return ops.size() == 1 && !has_branches ? AsKvGet(execute, wording) : AsKvPut(execute);
   if (has_branches || !IsPlain(execute)) return {};
-  if (execute.uses_watches) return AsMulti(ops, wording, before);
-  std::optional<Command> command = FirstCommand(ops, wording);
+  if (execute.uses_watches) return AsMulti(ops, version, wording, before);
+  std::optional<Command> command = FirstCommand(ops, version, wording);
   if (OpAt<CountOp>(ops, 0) != nullptr) command = {{"DBSIZE"}, NumberReply, 1};
   if (const auto* const range = OpAt<RangeOp>(ops, 0)) command = AsKvRange(*range, wording);
   if (command && command->operations < ops.size()) return {};
@@ -417,10 +506,10 @@ std::string Encoded(const Words& words) {
   return bytes;
 }
 
-std::optional<Command> CommandFor(const service::Request& request, Wording& wording,
-                                  std::vector<Immediate>& before) {
+std::optional<Command> CommandFor(const service::Request& request, ClusterVersion version,
+                                  Wording& wording, std::vector<Immediate>& before) {
   if (const auto* const execute = std::get_if<service::Execute>(&request))
-    return AsExecute(*execute, wording, before);
+    return AsExecute(*execute, version, wording, before);
   if (const auto* const watch = std::get_if<service::Watch>(&request)) {
     if (watch->keys.empty()) return {};
     Words words = watch->keys;

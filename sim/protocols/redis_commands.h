@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <functional>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -28,6 +29,8 @@ struct Command {
   Words words;
   Reply reply;
   std::size_t operations = 0;
+  std::set<std::size_t> of_strings =
+      {};  // the operations with `needs_string`, from cluster version 8
 };
 
 // A command whose reply depends on no result.
@@ -41,8 +44,8 @@ inline constexpr const char* kQueued = "+QUEUED\r\n";
 
 std::string Encoded(const Words& words);
 // The command that submits the request; those that must precede it are added to `before`. nullopt: there is none.
-std::optional<Command> CommandFor(const service::Request& request, Wording& wording,
-                                  std::vector<Immediate>& before);
+std::optional<Command> CommandFor(const service::Request& request, ClusterVersion version,
+                                  Wording& wording, std::vector<Immediate>& before);
 // One that touches no key, mostly because its arguments are invalid. MULTI queues it.
 Immediate CommandWithoutEffect(Wording& wording);
 

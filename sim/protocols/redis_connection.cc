@@ -82,7 +82,8 @@ bool RedisConnection::Send(const service::Request& request,
   AddScope(connection.scope(), wording, commands);
   if (wording.OneIn(16)) commands.push_back(redis::CommandWithoutEffect(wording));
   if (wording.OneIn(64) && !connection.is_watching()) AddAbandonedMulti(wording, commands);
-  std::optional<redis::Command> command = redis::CommandFor(request, wording, commands);
+  std::optional<redis::Command> command =
+      redis::CommandFor(request, node_.context.view.cluster_version(), wording, commands);
   if (!command) return false;
   if (wording.OneIn(2)) absl::AsciiStrToLower(&command->words.front());
   commands.push_back({command->words, ""});

@@ -267,8 +267,9 @@ enum class ConnectionOp : std::uint8_t {
   kRevokeLease,
   kWatchStream,  // no request, but a command on a watch stream
   kProcedure,
+  kFields,
 };
-inline constexpr std::size_t kConnectionOps = 27;
+inline constexpr std::size_t kConnectionOps = 28;
 
 struct ConnectionsConfig {
   std::int64_t clients = 0;
@@ -333,6 +334,7 @@ struct WorkloadConfig {
   std::int64_t deny_fallback = 0;
   std::int64_t start_fallback = 0;
   std::int64_t clear_late_writes = 0;
+  std::int64_t lww_hashes = 0;
   std::int64_t replace_member = 0;       // of the cluster
   std::int64_t change_members_rate = 0;  // orders of the administrator, in micro-events a second
   BurstConfig burst;

@@ -56,6 +56,9 @@ void AddConnectionOps(std::vector<Field>& fields) {
       "it reconnects");
   add("procedure", ConnectionOp::kProcedure, "0",
       "a script: any commands and ranges, run on a node and committed by their effects");
+  add("fields", ConnectionOp::kFields, "0",
+      "a read or write of a hash or set, often with a TTL, or RENAME; if positive, transactions "
+      "and scripts have these too");
 }
 
 }  // namespace

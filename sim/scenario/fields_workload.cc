@@ -51,6 +51,9 @@ void AddOps(std::vector<Field>& fields) {
        "Weight: start fallback on a node, mostly one that has no leader."},
       {"clear_late_writes", &WorkloadConfig::clear_late_writes, "0",
        "Weight: clear a namespace's list of late writes."},
+      {"lww_hashes", &WorkloadConfig::lww_hashes, "0",
+       "Weight: let a namespace's eventual mode and fallback write hashes and sets; sometimes, "
+       "stop that."},
       {"replace_member", &WorkloadConfig::replace_member, "0",
        "Weight: replace a cluster member with one of cluster.spares."},
   };

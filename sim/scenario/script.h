@@ -136,16 +136,23 @@ struct ScriptedSwitch {              // of the namespace's mode
   bool force = false;                // if it is to eventual
   friend bool operator==(const ScriptedSwitch&, const ScriptedSwitch&) = default;
 };
-// An operator's request about the namespace's fallback or late writes.
+// An operator's request about the namespace's writes without a quorum.
 struct ScriptedLateOrder {
-  enum class Kind : std::uint8_t { kAllowFallback, kDenyFallback, kStartFallback, kClear };
+  enum class Kind : std::uint8_t {
+    kAllowFallback,
+    kDenyFallback,
+    kStartFallback,
+    kClear,
+    kLwwHashes,
+    kStrongHashes
+  };
   Kind kind = Kind::kAllowFallback;
   std::int64_t after_ns = 0;  // of kAllowFallback; 0: no timer
   friend bool operator==(const ScriptedLateOrder&, const ScriptedLateOrder&) = default;
 };
 inline const char* NameOf(ScriptedLateOrder::Kind kind) {
-  constexpr std::array kNames = {"allow_fallback", "deny_fallback", "start_fallback",
-                                 "clear_late_writes"};
+  constexpr std::array kNames = {"allow_fallback",    "deny_fallback", "start_fallback",
+                                 "clear_late_writes", "lww_hashes",    "strong_hashes"};
   return kNames[static_cast<std::size_t>(kind)];
 }
 struct ScriptedQuota {  // of the namespace

@@ -49,7 +49,8 @@ const auto& OperationKinds() {
     add_up_to(ConnectionRequest::Kind::kProcedureWatched,
               [](auto kind) { return ConnectionRequest{kind}; });
     add_up_to(ScriptedWatch::Kind::kProgress, [](auto kind) { return ScriptedWatch{kind}; });
-    add_up_to(ScriptedLateOrder::Kind::kClear, [](auto kind) { return ScriptedLateOrder{kind}; });
+    add_up_to(ScriptedLateOrder::Kind::kStrongHashes,
+              [](auto kind) { return ScriptedLateOrder{kind}; });
     return list;
   }();
   return *kinds;
@@ -332,7 +333,8 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
         "batch, get, range, open_session, create_namespace, drop_namespace, "
         "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
         "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly, "
-        "allow_fallback, deny_fallback, start_fallback, clear_late_writes");
+        "allow_fallback, deny_fallback, start_fallback, clear_late_writes, lww_hashes, "
+        "strong_hashes");
   }
 
   static void BodyFields(auto& self, auto& /*field*/) {

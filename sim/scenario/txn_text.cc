@@ -61,7 +61,7 @@ class TxnCodec : public JsonCodec<TxnCodec> {
     } else {
       MemberReader members(in);
       if constexpr (requires { T::kName; }) members.Skip("op");
-      T::Fields(value, FieldParser{*this, members});
+      AllFields(value, FieldParser{*this, members});
       members.Finish();
     }
   }
@@ -80,9 +80,14 @@ class TxnCodec : public JsonCodec<TxnCodec> {
   }
 
  private:
+  // The engine has `needs_string` in the operation's tag.
+  static void AllFields(auto& item, auto field) {
+    item.Fields(item, field);
+    if constexpr (requires { item.needs_string; }) field("needs_string", item.needs_string);
+  }
   static std::vector<std::string> MembersOf(const auto& item) {
     MemberWriter out;
-    item.Fields(item, [&out](const char* key, const auto& value, FieldRole = {}) {
+    AllFields(item, [&out](const char* key, const auto& value, FieldRole = {}) {
       out.Add(key, Text(value));
     });
     return out.members;

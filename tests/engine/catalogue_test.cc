@@ -195,6 +195,28 @@ TEST(CatalogueCodec, Format6HasTheClusterIdAndTheRestores) {
   EXPECT_EQ(Catalogue::Decode(stored).value(), log.catalogue);
 }
 
+TEST(CatalogueCodec, Format7ListsTheNamespacesWithLwwHashesWhileThereAreAny) {
+  const SetLwwHashes allow{GroupId(1), true};
+  EXPECT_EQ(absl::BytesToHexString(EncodeCatalogueCommand(allow)), "070100000001");
+  Log log;
+  log.catalogue.RaiseVersion(EncodeClusterVersion(kBaseClusterVersion, ClusterId(9)));
+  log.Do(CreateNamespace{"a"});
+  EXPECT_EQ(log.Do(allow).status, S::kMalformed);
+  log.catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion8, ClusterId(9)));
+  const std::string format6 = log.catalogue.Encode();
+  EXPECT_EQ(log.Do(SetLwwHashes{GroupId(2), true}), Reply(S::kNotFound, 2));
+  EXPECT_EQ(log.Do(allow), Reply(S::kLwwHashesSet, 1));
+  const std::string stored = "\7" + format6.substr(1) + std::string("\1\1\0\0\0", 5);
+  EXPECT_EQ(log.catalogue.Encode(), stored);
+  EXPECT_TRUE(Catalogue::Decode(stored).value().HasLwwHashes(GroupId(1)));
+  EXPECT_FALSE(Catalogue::Decode("\7" + format6.substr(1) + '\0').ok());
+  log.Do(SetLwwHashes{GroupId(1), false});
+  EXPECT_EQ(log.catalogue.Encode(), format6);
+  log.Do(allow);
+  log.Do(DropNamespace{GroupId(1)});
+  EXPECT_FALSE(log.catalogue.HasLwwHashes(GroupId(1)));
+}
+
 TEST(CatalogueCodec, WhatWasEncodedDecodes) {
   for (const CatalogueCommand& command :
        {CatalogueCommand(CreateNamespace{"a", Mode::kEventual}),
@@ -205,7 +227,7 @@ TEST(CatalogueCodec, WhatWasEncodedDecodes) {
     const CatalogueReply reply{static_cast<S>(status), GroupId(status * 3u)};
     EXPECT_EQ(*DecodeCatalogueReply(EncodeCatalogueReply(reply)), reply);
   }
-  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x13\0\0\0\0", 5)).ok());
+  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x14\0\0\0\0", 5)).ok());
   EXPECT_FALSE(DecodeCatalogueReply(std::string(5, '\0')).ok());
   EXPECT_FALSE(DecodeCatalogueReply("\x01").ok());
 }

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "absl/strings/escaping.h"
+#include "engine/kv/expire.h"
 #include "engine/kv/owned_txn.h"
 #include "engine/kv/txn.h"
 #include "tests/engine/kv_testing.h"
@@ -265,6 +266,18 @@ TEST(KvTxn, ARefusedLeasedPutChangesNothing) {
   EXPECT_EQ(RunOne(bed, TxnOf({LeasedPutOp{"a", "again", 7}})).status, S::kOk);
 }
 
+// Otherwise replicas would differ, because one with a watch stores each value whole.
+TEST(KvTxn, AChangedValueThatIsStoredAsExpiredIsWhole) {
+  const auto digest_after = [](const TxnOp& write) {
+    Bed bed;
+    bed.ApplyAll({{Term(1), EntryKind::kExpire, Payload(Encode(Expire{kClock.now_ms + 100}))}});
+    Apply(bed, {TxnOf({write}), TxnOf({ExpireOp{"a", {Ttl::Kind::kRelative, 50}}}),
+                TxnOf({DeleteOp{"a"}})});
+    return bed.machine.compared_digest();
+  };
+  EXPECT_EQ(digest_after(AppendOp{"a", "value"}), digest_after(PutOp{"a", "value"}));
+}
+
 TEST(OwnedTxn, KeepsItsStringsAcrossMovesAndCopies) {
   std::string key = "k";
   std::string value(300, 'v');
@@ -340,6 +353,24 @@ TEST(KvTxn, KeepsTheStoredLayoutOfClusterVersion4) {
   for (const S status : {S::kLeaseNotFound, S::kLeaseFull})
     AppendResult({status, Revision(2)}, refusals);
   EXPECT_EQ(absl::BytesToHexString(refusals), "0b02000c0200");
+}
+
+TEST(KvTxn, KeepsTheStoredLayoutOfClusterVersion8) {
+  const Txn txn =
+      TxnOf({ChangeFieldsOp{"a", false, false, "\1f\1v"}, GetFieldsOp{"a", false, "\1f"},
+             RenameOp{"a", "b"}, AppendOp{"b", "0", true}});
+  EXPECT_EQ(absl::BytesToHexString(BatchOf({txn})),
+            "09e8070e1b"
+            "13016100000401660176"
+            "12016100020166"
+            "1401610162"
+            "8a01620130");
+  Bed bed;
+  const TxnResult result = RunOne(bed, txn);
+  EXPECT_EQ(result.results.at(1).value, "\1\1v");
+  std::string wrong_type;
+  AppendResult({.results = {{result.results.at(3).status}}}, wrong_type);
+  EXPECT_EQ(absl::BytesToHexString(wrong_type), "0100010600");
 }
 
 }  // namespace

@@ -6,16 +6,15 @@
 
 #include "engine/base/bytes.h"
 #include "engine/base/check.h"
-#include "net/resp/collection.h"
+#include "engine/kv/open_value.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace quorate::fuzz {
 namespace {
 
-using FieldList = std::vector<std::pair<std::string_view, std::string_view>>;
+using PlainList = std::vector<std::pair<std::string_view, std::string_view>>;
 
-std::string EncodeList(CollectionType type, const FieldList& fields) {
-  if (fields.empty()) return "";
+std::string EncodeList(CollectionType type, const PlainList& fields) {
   std::string bytes = "\xffquorate.typed\xc0\xfe";
   Encoder out(bytes);
   out.U8(static_cast<std::uint8_t>(type));
@@ -27,37 +26,50 @@ std::string EncodeList(CollectionType type, const FieldList& fields) {
   return bytes;
 }
 
-auto FindInList(FieldList& fields, std::string_view name) {
+auto FindInList(PlainList& fields, std::string_view name) {
   return std::find_if(fields.begin(), fields.end(),
                       [name](const auto& field) { return field.first == name; });
 }
 
-// `names` are distinct. Every third is removed, and the others are set.
-void CheckChanges(const Collection& collection, FieldList fields,
-                  const std::vector<std::string_view>& names) {
-  const auto found = collection.FindAll(names);
-  std::vector<Collection::Change> changes;
-  std::size_t added = 0;
-  std::size_t removed = 0;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    const auto field = FindInList(fields, names[i]);
-    const bool is_present = field != fields.end();
-    REQUIRE(found[i].has_value() == is_present);
-    REQUIRE(!is_present || found[i].value().value == field->second);
-    changes.push_back({names[i], "superseded"});
-    if (i % 3 == 0) {
-      changes.push_back({names[i], std::nullopt});
-      if (is_present) fields.erase(field);
-      removed += is_present ? 1 : 0;
-    } else {
-      changes.push_back({names[i], names[i - 1]});
-      (is_present ? *field : fields.emplace_back()) = std::pair(names[i], names[i - 1]);
-      added += is_present ? 0 : 1;
-    }
+std::optional<std::string_view> ValueInList(PlainList& fields, std::string_view name) {
+  const auto field = FindInList(fields, name);
+  return field == fields.end() ? std::nullopt : std::optional(field->second);
+}
+
+void ChangeBoth(OpenValue& open, PlainList& fields, std::string_view name,
+                std::optional<std::string_view> value) {
+  REQUIRE(open.Find(name) == ValueInList(fields, name));
+  const auto field = FindInList(fields, name);
+  const bool is_present = field != fields.end();
+  if (!value) {
+    REQUIRE(open.Remove(name) == is_present);
+    if (is_present) fields.erase(field);
+    return;
   }
-  const Collection::Changed changed = collection.Apply(changes);
-  REQUIRE(changed.value == EncodeList(collection.type(), fields));
-  REQUIRE(changed.added == added && changed.removed == removed);
+  const CollectionType type = open.type().value();
+  std::string encoded;
+  AppendField(type, name, *value, encoded);
+  REQUIRE(open.Set(*FieldList(type, encoded).begin()) == !is_present);
+  (is_present ? *field : fields.emplace_back()) =
+      std::pair(name, type == CollectionType::kHash ? *value : "");
+}
+
+// Each pass removes every third name, and sets the others. The second pass is undone.
+void CheckChanges(const Collection& collection, PlainList fields,
+                  const std::vector<std::string_view>& names) {
+  OpenValue open(collection, names.size());
+  for (std::size_t pass = 0; pass < 3; ++pass) {
+    PlainList changed = fields;
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      ChangeBoth(open, changed, names[i],
+                 (i + pass) % 3 == 0 ? std::nullopt : std::optional(names[i / 2]));
+    }
+    pass == 1 ? open.Rollback() : open.Commit();
+    if (pass != 1) fields = changed;
+    const std::string expected = EncodeList(collection.type(), fields);
+    REQUIRE(open.field_count() == fields.size() && open.size() == expected.size());
+    REQUIRE(open.bytes() == expected);
+  }
 }
 
 }  // namespace
@@ -77,8 +89,9 @@ std::vector<std::string> Examples() {
 bool Try(std::string_view bytes) {
   const std::optional<Collection> collection = Collection::Parse(bytes);
   if (!collection) return false;
-  FieldList fields;
-  for (const Collection::Field& field : *collection) fields.emplace_back(field.name, field.value);
+  PlainList fields;
+  for (const CollectionField& field : *collection) fields.emplace_back(field.name, field.value);
+  REQUIRE(IsCollection(bytes));
   REQUIRE(fields.size() == collection->size());
   REQUIRE(EncodeList(collection->type(), fields) == bytes);
   // Stored names from the last to the first, and values as names that are mostly absent.
@@ -88,6 +101,8 @@ bool Try(std::string_view bytes) {
     for (const std::string_view name : {field->first, field->second}) {
       if (std::ranges::count(names, name) > 0) continue;
       names.push_back(name);
+      std::optional<std::string_view> found;
+      REQUIRE(Collection::Parse(bytes, name, found) && found == ValueInList(fields, name));
       CheckChanges(*collection, fields, names);
     }
   }

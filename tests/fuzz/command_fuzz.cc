@@ -60,6 +60,12 @@ std::vector<std::string> Examples() {
                           TxnOp(VersionOp{}), HistoryOpOf(history::Write{"a", "1", 7})})
     of_version4.Add(op);
   examples.push_back(std::move(of_version4).Finish());
+  TxnBatchWriter of_version8({});
+  for (const TxnOp& op :
+       {TxnOp(ChangeFieldsOp{"a", false, false, "\1f\1v"}), TxnOp(GetFieldsOp{"a", false, "\1f"}),
+        TxnOp(RenameOp{"a", "b"}), TxnOp(AppendOp{"b", "1", true})})
+    of_version8.Add(op);
+  examples.push_back(std::move(of_version8).Finish());
   KvReply with_results;
   AppendResult(
       {.results = {{.number = 1, .version = version, .value = "1", .rows = {{"a", version, "1"}}}}},

@@ -32,6 +32,7 @@ std::vector<std::string> Examples() {
       "SCAN 0 MATCH a* COUNT 5\r\nKV.RANGE a z LIMIT 3 KEYSONLY\r\n",
       "HSET h a 1 b 2\r\nHINCRBY h a 5\r\nHMGET h a a c\r\nHDEL h b\r\nHGETALL h\r\n",
       "SADD s 2 1 x\r\nSREM s x\r\nSMEMBERS s\r\nSSCAN s 0 MATCH [12]*\r\nHLEN s\r\n",
+      "SADD s 2 1\r\nSMOVE s t 1\r\nSUNIONSTORE u s t\r\nSINTERCARD 2 u s\r\nSPOP u 1\r\n",
   };
   const std::vector<std::vector<std::string_view>> requests = {
       {"SET", "key", "value", "EX", "100", "NX", "GET"},

@@ -1,6 +1,10 @@
 // Hashes and sets where they differ from Redis's: the layout, modes and limits. redis_diff_test.cc compares the replies.
 #include <gtest/gtest.h>
 
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "net/resp/collection_commands.h"
 #include "net/resp/table.h"
 #include "tests/node/test_client.h"
@@ -35,11 +39,32 @@ std::vector<Line> AllWrites() {
     if (CollectionGroupOf(info) == nullptr || info.access != Access::kWrite) continue;
     const std::string key = CollectionGroupOf(info);
     for (Line line : {Line{info.name, key, "a"}, {info.name, key, "b"}, {info.name, "none", "a"}}) {
+      if (line[0] == "spop") line.pop_back();
       if (!HasArity(info, line.size())) line.emplace_back("1");
       lines.push_back(std::move(line));
     }
   }
   return lines;
+}
+
+bool IsPlainWrite(const Line& line) {
+  return std::ranges::contains(Line{"hset", "hmset", "hdel", "sadd", "srem"}, line[0]);
+}
+
+std::string StoredValues(TestClient& client) {
+  return client.Send("KV.GET hash\nKV.GET set\nKV.GET none\n");
+}
+
+void SwitchTo(TestClient& client, const std::string& mode) {
+  client.Say({"NS.MODE", "default", mode});
+  client.node().Run(Seconds(2));
+}
+
+// Each `#` in the commands is replaced by the number of the repetition.
+std::string Repeated(int times, const std::string& commands) {
+  std::string all;
+  for (int i = 0; i < times; ++i) all += absl::StrReplaceAll(commands, {{"#", std::to_string(i)}});
+  return all;
 }
 
 // These bytes are in users' data directories and backups.
@@ -50,7 +75,7 @@ TEST(Collections, KeepTheirStoredLayout) {
   const std::string set = kMarker + "s\1\1y\1x";
   client.Say({"HSET", "hash", "b", long_value, "aa", ""});
   client.Say({"SADD", "set", "y", "x"});
-  EXPECT_EQ(client.Send("GET hash\nGET set\n"), Bulk(hash) + Bulk(set));
+  EXPECT_EQ(client.Send("KV.GET hash\nKV.GET set\n"), Bulk(hash) + Bulk(set));
   client.Say({"MSET", "hash2", hash, "set2", set});
   EXPECT_EQ(client.Send("TYPE hash2\nHGET hash2 b\nTYPE set2\nSCARD set2\n"),
             "+hash\r\n" + Bulk(long_value) + "+set\r\n:2\r\n");
@@ -70,28 +95,151 @@ TEST(Collections, AValueThatDoesNotParseCompletelyIsAString) {
 
 TEST(Collections, AnEventualNamespaceRefusesEveryFieldWriteAndServesTheRest) {
   TestClient client;
-  client.Send("NS.CREATE carts strong\nNS.USE carts\nHSET hash a 1\nSADD set a\n");
-  const std::string stored = client.Send("MGET hash set none\n");
-  client.Send("NS.MODE carts eventual\n");
-  client.node().Run(Seconds(2));
-  ASSERT_EQ(AllWrites().size(), 8u * 3);
+  client.Send("HSET hash a 1\nSADD set a\n");
+  const std::string stored = StoredValues(client);
+  SwitchTo(client, "eventual");
+  ASSERT_EQ(AllWrites().size(), 13u * 3);
   for (const Line& line : AllWrites()) {
-    for (const std::string& reply : RepliesInEachForm(client, line)) {
-      EXPECT_EQ(reply,
-                "-WRONGMODE ns=carts: not applied: a write to a hash or set needs a strong "
-                "namespace, and this one is eventual; switch it with NS.MODE carts strong, or SET "
-                "each field as a key of its own, such as cart:ann:apples, and read them with "
-                "KV.RANGE\r\n")
-          << line[0] << " " << line[1] << " " << line[2];
+    const Line replies = RepliesInEachForm(client, line);
+    for (std::size_t form = 0; form < replies.size(); ++form) {
+      EXPECT_TRUE(replies[form].starts_with("-WRONGMODE")) << line[0] << ": " << replies[form];
+      EXPECT_EQ(replies[form].contains("NS.HASHES default LWW allows it"),
+                IsPlainWrite(line) && form < 2)
+          << line[0] << ": " << replies[form];
     }
   }
-  EXPECT_EQ(client.Send("MGET hash set none\n"), stored);
+  EXPECT_EQ(StoredValues(client), stored);
   EXPECT_EQ(RepliesInEachForm(client, {"HGET", "hash", "a"}),
             Line({Bulk("1"), "*1\r\n" + Bulk("1"), Bulk("1")}));
   EXPECT_EQ(client.Send("EXPIRE hash 100\nSISMEMBER set a\nDEL set\n"), ":1\r\n:1\r\n:1\r\n");
-  client.Send("NS.MODE carts strong\n");
-  client.node().Run(Seconds(2));
+  SwitchTo(client, "strong");
   EXPECT_EQ(client.Send("HINCRBY hash a 1\nPERSIST hash\nHDEL hash b\n"), ":2\r\n:1\r\n:0\r\n");
+}
+
+TEST(Collections, WithLwwHashesAnEventualNamespaceTakesOnlyThePlainWrites) {
+  TestClient client;
+  ASSERT_EQ(client.Send("NS.HASHES default LWW\n"), "+OK\r\n");
+  SwitchTo(client, "eventual");
+  for (const Line& line : AllWrites()) {
+    client.Send("DEL hash set none\nHSET hash a 1\nSADD set a\n");
+    const Line replies = RepliesInEachForm(client, line);
+    for (std::size_t form = 0; form < replies.size(); ++form) {
+      EXPECT_EQ(replies[form].starts_with('-'), !IsPlainWrite(line) || form == 2)
+          << line[0] << ": " << replies[form];
+    }
+  }
+  client.Send("NS.HASHES default STRONG\n");
+  EXPECT_TRUE(client.Send("HSET hash a 1\n").starts_with("-WRONGMODE"));
+}
+
+TEST(Collections, WithLwwHashesPlainWritesReplyAsInAStrongNamespace) {
+  const std::string commands =
+      "HSET h a 1 b 2\nEXPIREAT h 9000000000\nHSET h b 3 c 4\nHDEL h a x\nEXPIRETIME h\nHGETALL h\n"
+      "RENAME h g\nEXISTS h\nEXPIRETIME g\nRENAME h g\nSADD g a\nSET text 1\nHSET text a 1\n"
+      "MULTI\nDEL g\nHMSET g d 5\nSADD s 1 2\nSREM s 1\nEXPIREAT s 9100000000\nEXEC\n"
+      "HGETALL g\nEXPIRETIME g\nEXPIRETIME s\nSREM s 2\nEXISTS s\nSADD s 3\nEXPIRETIME s\n"
+      "GETEX s EXAT 9000000000\nEXPIRETIME s\nGET text\n";
+  TestClient strong;
+  TestClient eventual;
+  eventual.Send("NS.HASHES default LWW\n");
+  SwitchTo(eventual, "eventual");
+  EXPECT_EQ(eventual.Send(commands), strong.Send(commands));
+}
+
+TEST(Collections, ConnectionsOfOneNodeKeepEachOthersFields) {
+  TestNode node;
+  TestClient one(node);
+  TestClient other(node);
+  one.Send("NS.HASHES default LWW\n");
+  SwitchTo(one, "eventual");
+  for (int turn = 0; turn < 10; ++turn) {
+    one.Write(Repeated(30, absl::StrCat("HSET cart one:", turn, ":# 1\n")));
+    other.Write(Repeated(30, absl::StrCat("HSET cart other:", turn, ":# 1\nEXPIRE cart 600\n")));
+    node.Turn();
+  }
+  EXPECT_EQ(one.Read() + other.Read(), Repeated(900, ":1\r\n"));
+  EXPECT_EQ(one.Send("HLEN cart\n"), ":600\r\n");
+}
+
+TEST(Collections, ADryRunNamesTheCommandsOfTheLastHourThatTheNewModeRefuses) {
+  TestClient client;
+  const auto dry_run = [&client] { return client.Send("NS.MODE default eventual CHECK\n"); };
+  client.Send(
+      "SET k 1\nEXPIRE k 9\nHGET h a\nSUNION s\nEVAL \"return redis.call('GET', 'k')\" 0\n");
+  EXPECT_FALSE(dry_run().contains("refused_commands")) << dry_run();
+  client.Send("HSET h a 1\nHINCRBY h a 1\nINCR k\nSET k 1 NX\nEVAL \"redis.call('DEL', 'k')\" 0\n");
+  EXPECT_TRUE(dry_run().contains(": EVAL, HINCRBY, HSET, INCR, SET with options; `quorate ns "))
+      << dry_run();
+  client.Send("NS.HASHES default LWW\n");
+  EXPECT_TRUE(dry_run().contains(": EVAL, HINCRBY, INCR, SET with options\r\n")) << dry_run();
+  const MonoTime later = client.node().context().now.mono + Seconds(3601);
+  const NodeContext& node = client.node().context();
+  EXPECT_EQ(node.recent.RefusedIn(Mode::kEventual, kDefaultNamespace, node.view, later).commands,
+            Line());
+}
+
+TEST(Collections, PipelinedWritesShareLogEntries) {
+  TestClient client;
+  const std::string script = "EVAL \"return redis.call('HSET', KEYS[1], 'f', 1)\" 1 ";
+  const Line pairs = {"HSET a# f 1\nEXPIRE a# 600\n",    "SADD b# m\nINCR c#\n",
+                      "HINCRBY d# f 1\nEXPIRE d# 600\n", script + "e#\nEXPIRE e# 600\n",
+                      script + "f#\nINCR g#\n",          script + "h#\n" + script + "i#\n"};
+  const auto last_index = [&client] {
+    return client.node().context().view.StatusOf(kDefaultNamespace).value().commit.value();
+  };
+  for (const std::string& pair : pairs) {
+    const auto before = last_index();
+    EXPECT_EQ(client.Send(Repeated(300, pair)), Repeated(600, ":1\r\n")) << pair;
+    EXPECT_LE(last_index() - before, 20u) << pair;
+  }
+}
+
+// A script may start before earlier commands of its connection, but only if it uses none of their keys.
+TEST(Collections, PipelinedScriptsKeepTheirOrderWithKeysThatTheyDoNotDeclare) {
+  TestClient client;
+  std::string expected;
+  for (int i = 0; i < 20; ++i)
+    absl::StrAppend(&expected, ":", 3 * i + 1, "\r\n:", 3 * i + 2, "\r\n:1\r\n:", 3 * i + 3,
+                    "\r\n");
+  EXPECT_EQ(client.Send(Repeated(20,
+                                 "EVAL \"return redis.call('INCR', 'n')\" 1 a#\nINCR n\n"
+                                 "EVAL \"return redis.call('INCR', KEYS[1])\" 1 b#\nINCR n\n")),
+            expected);
+}
+
+// Rewriting the value for each command would exceed the limits of a transaction and of a script.
+TEST(Collections, ATransactionOrScriptTakesManyWritesOfOneKey) {
+  TestClient client;
+  const std::string fields = Repeated(10'000, "HSET hash field:# twenty-bytes-of-value\n");
+  EXPECT_TRUE(client.Send("MULTI\n" + fields + "EXEC\n").ends_with(Repeated(10'000, ":1\r\n")));
+  EXPECT_EQ(client.Send("HLEN hash\nHSTRLEN hash field:9999\n"), ":10000\r\n:21\r\n");
+  EXPECT_EQ(client.Say({"EVAL",
+                        "for i = 0, 1999 do redis.call('HDEL', 'hash', 'field:' .. i) end "
+                        "return redis.call('HLEN', 'hash')",
+                        "0"}),
+            ":8000\r\n");
+}
+
+TEST(Collections, RandomPicksReachEveryMemberAndRepeatOnlyIfAsked) {
+  TestClient client;
+  client.Send("SADD set 1 2 3\nHSET hash a 1\n");
+  std::set<std::string> picks;
+  for (int i = 0; i < 100; ++i) picks.insert(client.Send("SRANDMEMBER set\n"));
+  EXPECT_EQ(picks, std::set({Bulk("1"), Bulk("2"), Bulk("3")}));
+  EXPECT_TRUE(client.Send("SRANDMEMBER set 9\n").starts_with("*3\r\n"));
+  EXPECT_EQ(client.Send("HRANDFIELD hash -2 WITHVALUES\n"),
+            "*4\r\n" + Repeated(2, Bulk("a") + Bulk("1")));
+  EXPECT_TRUE(client.Send("SRANDMEMBER set -9000000000\n").starts_with("-TOOBIG"));
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(picks.erase(client.Send("SPOP set\n")), 1u);
+  EXPECT_EQ(client.Send("EXISTS set\n"), ":0\r\n");
+}
+
+TEST(Collections, GetKeysFindsKeysThatAreCounted) {
+  TestClient client;
+  const std::string both = "*2\r\n" + Bulk("a") + Bulk("b");
+  EXPECT_EQ(client.Send("COMMAND GETKEYS EVAL script 2 a b c\n"), both);
+  EXPECT_EQ(client.Send("COMMAND GETKEYS SINTERCARD 2 a b LIMIT 1\n"), both);
+  EXPECT_EQ(client.Send("COMMAND GETKEYS EVALSHA sha 0 a\n"), "*0\r\n");
 }
 
 TEST(Collections, AWriteBeyondTheValueLimitNamesItAndChangesNothing) {
@@ -100,25 +248,30 @@ TEST(Collections, AWriteBeyondTheValueLimitNamesItAndChangesNothing) {
   TestClient client(settings);
   ASSERT_EQ(client.Say({"HSET", "hash", "a", std::string(79, 'v')}), ":1\r\n");
   ASSERT_EQ(client.Say({"SADD", "set", "a", std::string(79, 'v')}), ":2\r\n");
-  ASSERT_EQ(client.Send("STRLEN hash\nSTRLEN set\n"), ":100\r\n:100\r\n");
-  const std::string stored = client.Send("MGET hash set none\n");
+  ASSERT_TRUE(client.Send("KV.GET hash\n").starts_with("$100\r\n"));
+  ASSERT_TRUE(client.Send("KV.GET set\n").starts_with("$100\r\n"));
+  const std::string stored = StoredValues(client);
   for (const Line& line : std::vector<Line>{{"HSET", "hash", "a", std::string(80, 'v')},
                                             {"HMSET", "none", "a", std::string(1000, 'v')},
                                             {"HSETNX", "hash", "", ""},
                                             {"HINCRBY", "hash", "b", "1"},
                                             {"HINCRBYFLOAT", "hash", "b", "1"},
                                             {"SADD", "set", ""}}) {
-    for (const std::string& reply : RepliesInEachForm(client, line)) {
-      EXPECT_TRUE(
-          reply.starts_with("-TOOBIG not applied: a value exceeds the limit of 100 bytes "
-                            "per value (max_value_bytes): the "))
-          << line[0] << ": " << reply;
-    }
+    const Line replies = RepliesInEachForm(client, line);
+    const std::string named =
+        "-TOOBIG not applied: a value exceeds the limit of 100 bytes per value (max_value_bytes)";
+    EXPECT_TRUE(replies[0].starts_with(named)) << line[0] << ": " << replies[0];
+    EXPECT_TRUE(replies[2].starts_with(named)) << line[0] << ": " << replies[2];
+    // The log does not tell which limit a transaction has exceeded.
+    EXPECT_TRUE(replies[1].starts_with("-TOOBIG") && replies[1].contains("100 bytes per value"))
+        << line[0] << ": " << replies[1];
   }
-  EXPECT_TRUE(client.Send("MULTI\nSET none 1\nSADD set b\nEXEC\n")
-                  .ends_with("the set is one value, and would have 102 bytes; split it over "
-                             "several keys\r\n"));
-  EXPECT_EQ(client.Send("MGET hash set none\n"), stored);
+  EXPECT_TRUE(client.Send("MULTI\nSET none 1\nSADD set b\nEXEC\n").contains("-TOOBIG"));
+  EXPECT_EQ(StoredValues(client), stored);
+  // The refusal of one command leaves the value as the commands before it in the entry made it.
+  const std::string replies =
+      client.Send("SREM set a\nSADD set b c\nSADD set d\nSISMEMBER set b\n");
+  EXPECT_TRUE(replies.starts_with(":1\r\n-TOOBIG") && replies.ends_with(":1\r\n:0\r\n")) << replies;
 }
 
 TEST(Collections, RepeatedFieldsCannotExceedTheLimitOfAReply) {

@@ -114,7 +114,7 @@ class LateListTest(unittest.TestCase):
         self.one.retry('SADD', 'set', 'red', '')
         self.one.retry('SET', 'text', 'set {"red", ""}')
         keys = 'hash', 'set', 'text'
-        values = self.one.retry('MGET', *keys)
+        values = [self.one.retry('KV.GET', key) for key in keys]
         self.assertEqual(self.cli('get hash --ns carts').stdout,
                          f'field        value\napples       3\na "b" \\x20c  \\xff\\x0a\nlong         {"v" * 50}\n')
         self.assertEqual(self.cli('get set --ns carts').stdout, 'member\nred\n""\n')

@@ -200,7 +200,7 @@ RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
   }
 }
 
-// A command on a hash or set, or on a whole key. String commands only overwrite, because they would see the encoding.
+// A command of any type, on keys of any type.
 // Redis 7.0 lists a set in a fixed order only if its members are integers.
 rc::Gen<Line> AnyCollectionLine(bool lists_sets) {
   const auto key = [] { return rc::gen::element<std::string>("a", "a", "b", "b", "Key 3"); };
@@ -245,12 +245,35 @@ rc::Gen<Line> AnyCollectionLine(bool lists_sets) {
       Words("SREM", key(), member(), member()), Words("SISMEMBER", key(), member()),
       Words("SMISMEMBER", key(), member(), member(), member(), member(), member()), count,
       lists_sets ? Words("SMEMBERS", key()) : count, lists_sets ? scan("SSCAN") : count);
+  const auto algebra = rc::gen::oneOf(
+      Words("SINTERSTORE", key(), key(), Maybe({"a", "b"})),
+      Words("SUNIONSTORE", key(), key(), key()),
+      Words("SDIFFSTORE", key(), key(), key(), Maybe({"a"})),
+      Words("SINTERCARD", rc::gen::element<std::string>("2", "2", "1", "0", "9", "x"), key(), key(),
+            Maybe({"LIMIT"}), Maybe({"1", "0", "-1"})),
+      Words("SMOVE", key(), key(), member()), lists_sets ? Words("SUNION", key(), key()) : count,
+      // Only these picks do not depend on chance.
+      Words("SPOP", key(), rc::gen::element<std::string>("0", "-1")),
+      Words("SRANDMEMBER", key(), rc::gen::element<std::string>("0", "x")),
+      Words("HRANDFIELD", key(), rc::gen::element<std::string>("0", "x"),
+            Maybe({"WITHVALUES", "nix"})));
+  const auto strings = rc::gen::oneOf(
+      Words("GET", key()), Words("MGET", key(), key()), Words("STRLEN", key()),
+      Words("APPEND", key(), Value()), Words("GETSET", key(), Value()), Words("GETDEL", key()),
+      Words("SET", key(), Value(), Maybe({"NX", "XX"}), rc::gen::just<std::string>("GET")),
+      Words("GETEX", key(), Maybe({"PERSIST"})), Words("SETNX", key(), Value()),
+      Words("GETEX", key(), rc::gen::just<std::string>("EXAT"), Date()), Words("INCR", key()),
+      Words("INCRBYFLOAT", key(), Number()), Words("SETRANGE", key(), Position(), Value()),
+      Words("SETBIT", key(), Position(), rc::gen::just<std::string>("1")),
+      Words("GETRANGE", key(), Position(), Position()), Words("GETBIT", key(), Position()),
+      Words("BITCOUNT", key()));
   const auto keys =
       rc::gen::oneOf(Words("SET", key(), Value(), Maybe({"NX", "KEEPTTL"})), Words("DEL", key()),
                      Words("TYPE", key()), Words("EXISTS", key()), Words("EXPIREAT", key(), Date()),
                      Words("EXPIRETIME", key()), Words("RENAME", key(), key()),
                      Words("COPY", key(), key(), Maybe({"REPLACE"})));
-  return rc::gen::weightedOneOf<Line>({{5, hashes}, {3, sets}, {2, keys}});
+  return rc::gen::weightedOneOf<Line>(
+      {{5, hashes}, {4, sets}, {2, algebra}, {2, strings}, {2, keys}});
 }
 
 // In RESP3 a script gets maps and sets as tables, which it returns here as sorted lists.

@@ -30,7 +30,7 @@ class Protocols : public ::testing::Test {
   }
   std::string found() { return world_.shared().verdicts.first().value_or(Violation{}).id; }
   void SendAppend(RedisConnection& redis) {
-    ASSERT_TRUE(redis.Send(service::Execute{{AppendOp{"k", "v"}}}, Relay(), wording_));
+    ASSERT_TRUE(redis.Send(service::Execute{{AppendOp{"k", "v", true}}}, Relay(), wording_));
   }
   // The session formats `told`, whereas the service has returned `result`.
   void AnswerWith(const service::Result& told, const service::Result& result) {

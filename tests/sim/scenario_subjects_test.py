@@ -54,6 +54,8 @@ SUBJECTS = [
     (named(SINGLE, 'allow_fallback deny_fallback start_fallback'), 'fallback'),
     (named(SINGLE, 'get put delete expiring_put set_expiry put_if_absent'), 'fallback_sessions'),
     (named(SINGLE, 'set_quota'), 'quotas'),
+    (REFRESHES | named(PIPELINED, 'fields') | named(SINGLE, 'lww_hashes'), 'connections hashes swarm'),
+    (named(PIPELINED, 'fields'), 'connections_upgrade'),
     (set(), 'locks'),  # lock clients have no weights
     (named(SINGLE, 'replace_member'), 'careless_operator replaced_eventual_members replaced_members'),
     (READS, 'aimed'),  # its generator draws the other operations

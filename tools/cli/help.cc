@@ -122,8 +122,8 @@ constexpr HelpTopic kTopics[] = {
      "ns transfer default 2"},
     {"ns mode", "NAME strong|eventual [--check | --watch]",
      "switch the mode of a namespace while it is in use",
-     "  --check   do not switch; report what would block the switch and how long writes would\n"
-     "            pause; exit code 1 if it is blocked\n"
+     "  --check   do not switch; report what would block the switch, how long writes would pause,\n"
+     "            and which recent commands would fail; exit code 1 if it is blocked\n"
      "  --watch   print the plan, each phase and the write pause, which is measured by deleting\n"
      "            a key that does not exist; exit code 1 if the switch is aborted\n"
      "  --without NODE,…  switch to strong without these members; the others must be a majority.\n"
@@ -141,11 +141,18 @@ constexpr HelpTopic kTopics[] = {
      "  --after TIME  with `allow`: nodes start by themselves after this long without a quorum\n"
      "  --check       change nothing; exit code 1 if the command would be refused",
      "ns fallback orders allow --after 10s\nns fallback orders start --at 10.0.0.5:7001"},
+    {"ns hashes", "NAME lww|strong", "let eventual mode and fallback write hashes and sets",
+     "With `lww`, they accept HSET, HMSET, HDEL, SADD, SREM and RENAME. Each such write replaces\n"
+     "the whole hash or set, so of concurrent writes through different nodes only the last keeps\n"
+     "its fields. `ns conflicts` lists the others. With `strong`, the default, these commands "
+     "need\n"
+     "strong mode and a quorum. Changing the setting needs a quorum.",
+     "ns hashes sessions lww"},
     {"ns conflicts", "NAME [KEY…] [--late | --apply | --clear]",
      "list the writes that lost to a concurrent write, or put them back",
      "It asks all members, and names those that do not reply. Each keeps its latest 10000 "
      "records.\n"
-     "Lost values are listed only with the setting lost_kept_ms.\n"
+     "Lost hashes and sets are listed, but lost strings only with the setting lost_kept_ms.\n"
      "It includes the late list: writes of an outage, which keep their values until cleared.\n"
      "  --late       print only the late list: each key's outcome, which is its last listed write\n"
      "  --all        with --late, print every record, as --json does\n"

@@ -104,7 +104,7 @@ std::string FindSubcommand(Args copy) {
                                    "--save", "--prefix", "--reason"})
     copy.Value(option, "");
   return copy.Word(
-      "list, create, drop, info, mode, fallback, history, quota, transfer or conflicts");
+      "list, create, drop, info, mode, fallback, hashes, history, quota, transfer or conflicts");
 }
 
 }  // namespace
@@ -120,7 +120,7 @@ int RunSpaces(Args args, Form form) {
   const std::vector<std::string> retention = TakeHistoryOptions(args);
   args.Word("a subcommand");
   if (verb != "list" && verb != "create" && verb != "info" && verb != "mode" && verb != "history" &&
-      verb != "fallback")
+      verb != "fallback" && verb != "hashes")
     throw Usage("ns: unknown subcommand \"" + verb + "\"");
   options.CheckFor(verb);
   if (verb == "fallback" && retention.empty())
@@ -132,6 +132,12 @@ int RunSpaces(Args args, Form form) {
     if (mode != "strong" && mode != "eventual")
       throw Usage("expected strong or eventual, not " + mode);
     command.push_back(mode);
+  }
+  if (verb == "hashes") {
+    const std::string writes = args.Word("lww or strong");
+    if (writes != "lww" && writes != "strong")
+      throw Usage("expected lww or strong, not " + Printable(writes));
+    command.push_back(writes);
   }
   const std::string action = verb == "history" ? args.WordOr("") : "";
   if (!action.empty() && action != "on")

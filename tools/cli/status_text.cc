@@ -205,6 +205,8 @@ std::string NamespaceInfoText(const RespReply& info) {
   if (IntegerAt(info, "restoring") != 0)
     rows.push_back({"restore", "incomplete; the namespace refuses clients"});
   AddSwitchRows(info, rows);
+  if (info.Find("hashes") != nullptr)
+    rows.push_back({"hashes", "lww: without a quorum, a write replaces the whole hash or set"});
   if (const RespReply* const fallback = info.Find("fallback")) AddFallbackRows(*fallback, rows);
   if (const RespReply* const late = info.Find("late_writes")) AddLateRows(*late, rows);
   const RespReply* const replicas = info.Find("replicas");

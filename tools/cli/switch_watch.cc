@@ -38,6 +38,8 @@ struct Outlook {
   std::int64_t round_trips = 0;
   std::int64_t to_fetch = 0;
   std::string advice;
+  std::string warning = {};  // of a dry run, like the next
+  std::vector<std::string> refused_commands = {};
 };
 
 Outlook Read(const RespReply& reply) {
@@ -51,7 +53,10 @@ Outlook Read(const RespReply& reply) {
                   {},
                   part("pause_round_trips").integer,
                   part("pause_entries_to_fetch").integer,
-                  part("switch_advice").text};
+                  part("switch_advice").text,
+                  part("switch_warning").text};
+  for (const RespReply& command : part("refused_commands").parts)
+    outlook.refused_commands.push_back(command.text);
   for (const RespReply& blocker : part("blockers").parts)
     outlook.blockers.push_back({blocker.Find("why")->text, blocker.Find("member")->integer});
   return outlook;
@@ -105,13 +110,17 @@ std::vector<std::string> CommandOf(const SwitchOrder& order) {
   return command;
 }
 
+std::vector<std::string> DryRunOf(const SwitchOrder& order) {
+  std::vector<std::string> command = CommandOf(order);
+  command.emplace_back("CHECK");
+  return command;
+}
+
 // What a switch would meet. What passes by itself is waited for.
 Outlook Plan(Connection& connection, const SwitchOrder& order) {
-  std::vector<std::string> check = CommandOf(order);
-  check.emplace_back("CHECK");
   const Clock::time_point until = Clock::now() + std::chrono::milliseconds(kSettleMs);
   for (;; Sleep(50)) {
-    Outlook outlook = Read(Ask(connection, check));
+    Outlook outlook = Read(Ask(connection, DryRunOf(order)));
     if (outlook.blockers.empty() || IsThere(outlook, order.mode) || Clock::now() >= until)
       return outlook;
   }
@@ -125,18 +134,22 @@ Json JsonOf(const Outlook& plan, const std::string& name, const std::string& mod
           {"in_the_way", IsThere(plan, mode) ? Json::array() : JsonOf(plan.blockers)},
           {"pause_round_trips", IsThere(plan, mode) ? 0 : plan.round_trips},
           {"pause_entries_to_fetch", plan.to_fetch},
-          {"advice", IsThere(plan, mode) ? "" : plan.advice}};
+          {"advice", IsThere(plan, mode) ? "" : plan.advice},
+          {"refused_commands", plan.refused_commands}};
 }
 
 void PrintPlan(const Outlook& plan, const std::string& name, const std::string& mode) {
   std::printf("%s is %s; a switch to %s %s\n", name.c_str(), plan.mode.c_str(), mode.c_str(),
-              plan.blockers.empty() ? "can start now: nothing blocks it" : "is blocked:");
+              !plan.blockers.empty() ? "is blocked:"
+              : plan.warning.empty() ? "can start now: nothing blocks it"
+                                     : "can start now, but some commands will fail");
   for (const Blocker& blocker : plan.blockers)
     std::printf("  %s\n", SwitchBlockerText(blocker.why, blocker.member, plan.phase).c_str());
   std::printf("%s%s\n", plan.blockers.empty() ? "" : "once unblocked, ",
               ExpectedPause(plan).c_str());
   if (!plan.advice.empty())
     std::printf("%s%s\n", plan.mode == "strong" ? "warning: " : "", plan.advice.c_str());
+  if (!plan.warning.empty()) std::printf("warning: %s\n", plan.warning.c_str());
 }
 
 // A line for each phase, and for each change of what it waits for.
@@ -289,7 +302,11 @@ int RequestSwitch(const Asking& asking, const SwitchOrder& order, Form form) {
   const std::string& name = order.name;
   const std::string& mode = order.mode;
   Connection connection = Reach(asking);
+  // The switch itself reports why the dry run has failed.
+  const std::vector<std::string> dry_run = DryRunOf(order);
+  const std::string warning = Read(Need(connection.Ask({dry_run.begin(), dry_run.end()}))).warning;
   const RespReply reply = Ask(connection, CommandOf(order));
+  if (!warning.empty()) std::fprintf(stderr, "warning: %s\n", warning.c_str());
   std::string outcome;
   if (reply.text == "STARTED") {
     Follower follower(asking, name, mode, std::nullopt);

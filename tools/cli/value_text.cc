@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "net/resp/collection.h"
+#include "engine/rows/collection.h"
 #include "node/reply_json.h"
 
 namespace quorate::cli {
@@ -32,7 +32,7 @@ std::string CollectionLine(const Collection& collection, std::size_t max_bytes) 
     return fits;
   };
   const char* separator = "";
-  for (const Collection::Field& field : collection) {
+  for (const CollectionField& field : collection) {
     if (!append(separator, field.name) ||
         (collection.type() == CollectionType::kHash && !append(": ", field.value)))
       return text + "...}";
@@ -51,7 +51,7 @@ std::string CollectionTable(const Collection& collection) {
   const bool is_hash = collection.type() == CollectionType::kHash;
   std::vector<std::vector<std::string>> rows = {{is_hash ? "field" : "member"}};
   if (is_hash) rows.back().emplace_back("value");
-  for (const Collection::Field& field : collection) {
+  for (const CollectionField& field : collection) {
     rows.push_back({BytesCell(field.name)});
     if (is_hash) rows.back().push_back(BytesCell(field.value));
   }
@@ -64,7 +64,7 @@ nlohmann::ordered_json CollectionJson(const RespReply& reply, const Collection& 
   };
   nlohmann::ordered_json json = JsonValueOf(reply);
   json["type"] = NameOf(collection.type());
-  for (const Collection::Field& field : collection) {
+  for (const CollectionField& field : collection) {
     if (collection.type() == CollectionType::kSet) {
       json["members"].push_back(json_of(field.name));
     } else {

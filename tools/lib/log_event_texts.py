@@ -253,7 +253,7 @@ The values of `operation` in `audit.operation`. `namespace` is `*` if the operat
 | Operation | Logged for |
 |---|---|
 | `ns.create`, `ns.drop` | The command of that name |
-| `ns.mode`, `ns.quota`, `ns.history`, `ns.fallback`, `ns.late.clear` | The same, unless it only reads or checks |
+| `ns.mode`, `ns.quota`, `ns.history`, `ns.fallback`, `ns.hashes`, `ns.late.clear` | The same, unless it only reads or checks |
 | `ns.transfer` | The start of a leadership transfer |
 | `flush` | `FLUSHDB`, also in a transaction or a script; each namespace of `FLUSHALL` |
 | `delete_range`, `compact` | A range delete or a compaction of a history, through gRPC or the etcd API |

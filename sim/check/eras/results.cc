@@ -23,7 +23,7 @@ std::optional<ModelRow> RowWrittenBy(const CreatedWrite& write, Version version)
 struct KeyInEntry {
   OriginAt dot;
   const CreatedWrite* write;  // nullptr: it only reads the key
-  bool is_refreshed;          // by one of its transactions
+  bool is_copied;             // by a refresh, a change of fields or a rename
 };
 
 // The rows that the entry's node may have had under the key. A write names the version that it replaced
@@ -53,7 +53,7 @@ void ListPossibleRows(const RecordedEra& era, const WritesByKey::value_type& of_
   rows.clear();
   for (const CreatedWrite& other : writes) {
     const bool fits = own != nullptr ? other.version == found : !hides(last_own, other);
-    const bool is_outdated = use.is_refreshed && hides(last_seen, other);
+    const bool is_outdated = use.is_copied && hides(last_seen, other);
     if (other.dot != use.dot && fits && !is_outdated)
       rows.push_back(RowWrittenBy(other, other.version));
   }
@@ -119,12 +119,15 @@ void EraResultCheck::CheckWrite(const EraReplica& replica, std::string_view comm
   EntryWrites entry{.earliest_ms = MillisOf(era.entries.Find(dot)->stamp)};
   entry.latest_ms = std::max(entry.earliest_ms, era.latest_expired_ms);
   std::set<std::string> refreshed;
+  std::set<std::string> rewritten;
   bool reads_rows = false;
   for (const Txn& txn : batch.txns) {
     const TxnShape shape = ShapeOf(txn);
-    reads_rows = reads_rows || (!shape.writes && !shape.keys.empty()) || !shape.refreshed.empty();
+    reads_rows = reads_rows || (!shape.writes && !shape.keys.empty()) || !shape.refreshed.empty() ||
+                 !shape.rewritten.empty();
     for (const std::string& key : shape.keys) entry.keys.try_emplace(key);
     refreshed.insert(shape.refreshed.begin(), shape.refreshed.end());
+    rewritten.insert(shape.rewritten.begin(), shape.rewritten.end());
   }
   for (auto& of_key : era.entries.writes) {
     auto& [key, writes] = of_key;
@@ -132,10 +135,11 @@ void EraResultCheck::CheckWrite(const EraReplica& replica, std::string_view comm
                                   [dot](const CreatedWrite& one) { return one.dot == dot; });
     const bool is_written = own != writes.rend();
     if (!is_written && !entry.keys.contains(key)) continue;
-    const KeyInEntry use{dot, is_written ? &*own : nullptr, refreshed.contains(key)};
+    const KeyInEntry use{dot, is_written ? &*own : nullptr,
+                         refreshed.contains(key) || rewritten.contains(key)};
     EntryWrites::Key& expected = entry.keys[key];
     if (is_written) {
-      own->is_retimed = use.is_refreshed;
+      own->is_retimed = refreshed.contains(key);
       expected.is_refresh = own->refreshed != Version{};
       expected.write.emplace(RowWrittenBy(*own, Version{}));
     }
