@@ -6,6 +6,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/hex.h"
+#include "engine/rows/collection.h"
 #include "net/api/errors.h"
 #include "net/resp/own_commands.h"
 
@@ -48,8 +49,20 @@ std::string WatchEndText(const NodeContext& node, GroupId group, service::WatchE
                       "; resume it on another node");
 }
 
+// The encoding is no text, so a client that decodes replies could not even skip it.
+void WriteWatchedFields(const Collection& collection, ValueWriter& out) {
+  const bool is_hash = collection.type() == CollectionType::kHash;
+  is_hash ? out.Map(collection.size()) : out.Set(collection.size());
+  for (const CollectionField& field : collection) {
+    out.Bulk(field.name);
+    if (is_hash) out.Bulk(field.value);
+  }
+}
+
 void WriteWatchEvent(const history::Change& change, ValueWriter& out) {
-  out.Map(4);
+  const std::optional<Collection> collection =
+      change.is_delete ? std::nullopt : Collection::Parse(change.row.value);
+  out.Map(collection ? 5 : 4);
   out.Bulk("type");
   out.Bulk(change.is_delete ? "delete" : "put");
   out.Bulk("key");
@@ -57,11 +70,16 @@ void WriteWatchEvent(const history::Change& change, ValueWriter& out) {
   out.Bulk("value");
   if (change.is_delete) {
     out.Null();
+  } else if (collection) {
+    WriteWatchedFields(*collection, out);
   } else {
     out.Bulk(change.row.value);
   }
   out.Bulk("revision");
   out.Integer(change.row.modified);
+  if (!collection) return;
+  out.Bulk("value_type");
+  out.Bulk(NameOf(collection->type()));
 }
 
 std::string EndOfWatchedPrefix(std::string_view prefix) {

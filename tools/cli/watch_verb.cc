@@ -8,6 +8,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/base/bytes.h"
+#include "engine/rows/collection.h"
 #include "node/reply_json.h"
 #include "tools/cli/interrupt.h"
 #include "tools/cli/processes.h"
@@ -28,6 +30,17 @@ nlohmann::ordered_json JsonOfBytes(const std::string& bytes) {
   return {{"base64", absl::Base64Escape(bytes)}};
 }
 
+// As it is stored.
+std::string WatchedValueOf(const RespReply& event) {
+  const RespReply& value = FieldOf(event, "value");
+  const RespReply* const type_name = event.Find("value_type");
+  if (type_name == nullptr) return value.text;
+  const bool is_hash = type_name->text == NameOf(CollectionType::kHash);
+  std::string bytes = CollectionHeader(is_hash ? CollectionType::kHash : CollectionType::kSet);
+  for (const RespReply& name_or_value : value.parts) Encoder(bytes).Bytes(name_or_value.text);
+  return bytes;
+}
+
 // Only the last event of a message has the token: it resumes after all of them.
 void PrintWatchJson(const RespReply& message) {
   const std::string& kind = FieldOf(message, "kind").text;
@@ -36,8 +49,8 @@ void PrintWatchJson(const RespReply& message) {
   for (const RespReply& event : events) {
     nlohmann::ordered_json line = {{"type", kind == "rows" ? "row" : FieldOf(event, "type").text},
                                    {"key", JsonOfBytes(FieldOf(event, "key").text)}};
-    if (const RespReply& value = FieldOf(event, "value"); value.kind != RespReply::Kind::kNull)
-      line["value"] = JsonOfBytes(value.text);
+    if (FieldOf(event, "value").kind != RespReply::Kind::kNull)
+      line["value"] = JsonOfBytes(WatchedValueOf(event));
     if (NumberOf(event, "revision") != 0) line["revision"] = NumberOf(event, "revision");
     if (&event == &events.back() && !token.empty()) line["token"] = token;
     PrintJsonLine(line);
@@ -61,7 +74,8 @@ void PrintWatchText(const RespReply& message) {
     const RespReply& value = FieldOf(event, "value");
     absl::StrAppend(&text, kind == "rows" ? "row" : Printable(FieldOf(event, "type").text), "\t",
                     EscapedBytes(FieldOf(event, "key").text),
-                    value.kind == RespReply::Kind::kNull ? "" : "\t", ValueLine(value.text), "\n");
+                    value.kind == RespReply::Kind::kNull ? "" : "\t",
+                    ValueLine(WatchedValueOf(event)), "\n");
   }
   std::fputs(text.c_str(), stdout);
   std::fflush(stdout);
