@@ -62,6 +62,7 @@ python_tests = {
   'disk_copies_test': [quorate, quorate_node, mock_clock],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'gray_disk_test': [quorate, quorate_node, hung_disk],
+  'hashes_test': [quorate, quorate_node],
   'health_test': [quorate, quorate_node],
   'hung_disk_test': [quorate_node, hung_disk],
   'inodes_test': [quorate, quorate_node],
