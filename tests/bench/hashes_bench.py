@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the processor time of HGET, HSET and a contended HINCRBY, beside GET and SET, and beside Redis or Valkey."""
+"""Measures the processor time of HGET, HSET, a contended HINCRBY and pipelines, beside GET and SET, and beside Redis or Valkey."""
 import contextlib
 import dataclasses
 import statistics
@@ -8,7 +8,8 @@ import time
 from typing import Any
 
 import clusters
-from local_cluster import Client
+from common import request
+from local_cluster import Client, Error
 
 KEYS = 200
 FIELD_VALUE = 'v' * 20
@@ -83,12 +84,41 @@ def measure_all(cluster: Any, given: Any) -> dict[Load, float]:
     return {load: statistics.median(results) for load, results in rounds.items()}
 
 
+def pipelines(key: str) -> dict[str, list[tuple[Any, ...]]]:
+    return {
+        '300 pairs of `HSET` and `EXPIRE`, and `WAIT 1`': [
+            *(words for number in range(300)
+              for words in [('HSET', f'{key}:{number}', 'data', FIELD_VALUE), ('EXPIRE', f'{key}:{number}', 600)]), ('WAIT', 1, 0)],
+        '`MULTI` with 10,000 `HSET`s of one key': [
+            ('MULTI',), *(('HSET', f'{key}:hash', field_name(number), FIELD_VALUE) for number in range(10_000)), ('EXEC',)],
+        '10,000 `SADD`s of one key': [('SADD', f'{key}:set', field_name(number)) for number in range(10_000)],
+        '10,000 `APPEND`s of one key': [('APPEND', f'{key}:string', FIELD_VALUE)] * 10_000}
+
+
+def measure_pipelines(cluster: Any, given: Any) -> dict[str, tuple[float, float]]:
+    """Medians in milliseconds: the processor time of all three servers, and the time until the last reply."""
+    rounds: dict[str, list[tuple[float, float]]] = {name: [] for name in pipelines('')}
+    with Client(given.port + (cluster.leader() if isinstance(cluster, clusters.Quorate) else 0)) as client:
+        for number in range(3 * given.rounds):
+            for name, commands in pipelines(f'pipeline{number}').items():
+                requests = b''.join(request(*words) for words in commands)
+                cpu_before, start = sum(map(cpu_ns, cluster.processes)), time.monotonic()
+                client.socket.sendall(requests)
+                if any([isinstance(client.read(), Error) for _ in commands]):
+                    raise SystemExit(f'{name} failed on {cluster.version()}')
+                seconds = time.monotonic() - start
+                client('WAIT', 2, 0)
+                rounds[name].append(((sum(map(cpu_ns, cluster.processes)) - cpu_before) / 1e6, seconds * 1e3))
+    return {name: (statistics.median(cpu for cpu, _ in results), statistics.median(wall for _, wall in results))
+            for name, results in rounds.items()}
+
+
 def main() -> None:
     given = clusters.options(__doc__, paths={'redis': 'Redis or Valkey server to compare with (default: redis-server on PATH)'}, rounds=5)
     with clusters.Quorate(given) as quorate:
-        own = measure_all(quorate, given)
+        own_pipelines, own = measure_pipelines(quorate, given), measure_all(quorate, given)
     with clusters.Redis(given) as redis:
-        other = measure_all(redis, given)
+        other_pipelines, other = measure_pipelines(redis, given), measure_all(redis, given)
     get, put, *_ = own.values()
     rows = []
     for load, cost in own.items():
@@ -98,6 +128,8 @@ def main() -> None:
         rows.append([load.name, load.fields or '', f'{cost:.0f}', f'{other[load]:.0f}', f'{ratio:.1f}', target])
     heads = ['command', 'fields', 'Quorate µs', f'{redis.version()} µs', "relative to Quorate's GET or SET", f'≤ {MAX_READ_RATIO}']
     clusters.table(heads, rows)
+    clusters.table(['pipeline', 'Quorate processor ms', 'elapsed ms', f'{redis.version()} processor ms', 'elapsed ms'],
+                   [[name, *(f'{ms:.1f}' for ms in (*times, *other_pipelines[name]))] for name, times in own_pipelines.items()])
 
 
 if __name__ == '__main__':
