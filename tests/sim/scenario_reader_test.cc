@@ -128,7 +128,8 @@ const Mistake kMistakes[] = {
      "increment, set_expiry, batch, get, range, open_session, create_namespace, drop_namespace, "
      "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
      "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly, "
-     "allow_fallback, deny_fallback, start_fallback, clear_late_writes"},
+     "allow_fallback, deny_fallback, start_fallback, clear_late_writes, lww_hashes, "
+     "strong_hashes"},
     {"ScriptOperationOfNobody",
      With(R"("resolved":1,"script":{"operations":[{"at":"1s","do":"get","key":"k"}]})"),
      "script.operations[0].node: is missing"},
