@@ -173,10 +173,11 @@ TEST(StepRules, ADebtIsSettledOnlyOnceARestartWouldReplayIt) {
 
 TEST(StepRules, ADebtIsSettledOnlyOnceItsEntriesAreDeleted) {
   Checked c(InMode(Mode::kStrong));
-  const Forward settle = Proposing(SettleDebt{0, c.node.replica().self(), Index()});
-  const AppendOrigin append{kGroup, 0, kPeersOrigin, OriginSeq(1), {{Stamp(1), {}}}};
+  constexpr std::uint32_t kFallbackEra = 2;
+  const Forward settle = Proposing(SettleDebt{kFallbackEra, c.node.replica().self(), Index()});
+  const AppendOrigin append{kGroup, kFallbackEra, kPeersOrigin, OriginSeq(1), {{Stamp(1), {}}}};
   EXPECT_EQ(c.PretendToWrite(Wakeup{}, append), "");
-  EXPECT_EQ(c.PretendToWrite(Wakeup{}, DeleteOrigin{kGroup, 0, kPeersOrigin}), "");
+  EXPECT_EQ(c.PretendToWrite(Wakeup{}, DeleteOrigin{kGroup, kFallbackEra, kPeersOrigin}), "");
   EXPECT_EQ(c.PretendToSend(settle), "");
   EXPECT_EQ(c.PretendToWrite(Wakeup{}, append), "");
   EXPECT_EQ(c.PretendToSend(settle), "STEP-10");
