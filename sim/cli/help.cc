@@ -210,7 +210,7 @@ inconsistent reports are refused.
     {"schema", "[--markdown]", "print the JSON Schema of scenario files",
      R"(Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.
 
-  --markdown        print a reference page instead, which also lists schedule actions and marks)",
+  --markdown        print a reference page instead, which also lists schedule actions and the common marks)",
      R"(schema > scenario.schema.json
 schema --markdown > docs/reference/simulator-reference.md)"},
 };

@@ -191,7 +191,7 @@ void AddTableLimits(std::vector<Field>& fields) {
       QUORATE_ERA_ROW) QUORATE_KV_LIMITS(QUORATE_KV_ROW)};
   Add(fields, "cluster.options.small_limits",
       PerRun{Into(Cluster, &ClusterConfig::small_limits_parts)}, Chance("0"),
-      "Probability that each of the following options is drawn small, if it has its default.");
+      "Probability that each fixed limit of the engine is drawn small, if it has its default.");
   for (const LimitRow& row : kRows) {
     const Unit unit = std::string_view(row.name).ends_with("_bytes") ? Unit::kBytes : Unit::kCount;
     const PerRun target{[&row](RunConfig& c, std::int64_t v) {
