@@ -273,7 +273,8 @@ TEST_F(LateWriteChecks, ANodeThatHasAppliedADenialServesNothing) {
 
 TEST_F(LateWriteChecks, ANodeShowsItsWriteUntilItHasAppliedTheVerdict) {
   CommitLate(Accept(kA, "a", 1));
-  Serve({.txn = get}, ByFallback(kA, 1), {.version = FallbackBase(0, Index(1)), .value = "a"});
+  Serve({.txn = get}, ByFallback(kA, 1),
+        {.number = 1, .version = FallbackBase(0, Index(1)), .value = "a"});
   EXPECT_EQ(found(), "");
   Serve({.txn = get}, ByFallback(kA, 1), {.status = OpStatus::kNotFound});
   EXPECT_EQ(found(), "FALLBACK-2");
@@ -311,7 +312,11 @@ TEST_F(LateWriteChecks, AnAcknowledgedWriteIsDurable) {
 
 TEST_F(LateWriteChecks, AnEntryHoldsTheLastValueOfItsBatch) {
   TxnBatchWriter batch({});
-  for (const char* const value : {"a", "b"}) batch.Add({{}, {PutOp{"k", value}}, {}});
+  KvReply reply;
+  for (const char* const value : {"a", "b"}) {
+    batch.Add({{}, {PutOp{"k", value}}, {}});
+    AppendResult({.results = {OpResult()}}, reply.results);
+  }
   ClientRequest request;
   request.group = kGroup;
   request.kind = RequestKind::kFallbackWrite;
@@ -320,7 +325,9 @@ TEST_F(LateWriteChecks, AnEntryHoldsTheLastValueOfItsBatch) {
   for (const std::string_view stored : {"b", "a"}) {
     contents.OnRequests(kA, {{request}});
     Accept(kA, stored, 1);
-    contents.OnReply(kA, request.id, ByFallback(kA, 1), [this](GroupId) { return &model(); });
+    Outcome outcome = ByFallback(kA, 1);
+    outcome.result = Payload(EncodeReply(reply));
+    contents.OnReply(kA, request.id, outcome, [this](GroupId) { return &model(); });
     EXPECT_EQ(found(), stored == "b" ? "" : "FALLBACK-2");
   }
 }
