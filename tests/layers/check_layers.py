@@ -34,7 +34,7 @@ MUTUAL_INCLUDES = {
 REPLICA_PARTS = {
     'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'pacer', 'write_tracker'],
     'digest': ['digest_exchange', 'digest_tally'],
-    'era': ['absence', 'era_output', 'era_slot', 'era_table', 'mode_tracker'],
+    'era': ['absence', 'era_output', 'era_output_checks', 'era_slot', 'era_table', 'mode_tracker'],
     'expiry': ['expiry_driver'],
     'status': ['status'],
     'switch': ['switch_driver'],
