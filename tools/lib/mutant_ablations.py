@@ -32,7 +32,7 @@ FAULTS = {
     'failing disks': 'disk.sync_error,disk.write_error,disk.map_error,disk.read_errors,disk.write_errors',
     'corrupt rows': 'disk.corrupt_row',
     'damaged disks': 'disk.damage',
-    'slow, stalled and full disks': 'disk.slow,disk.stall,disk.one_store,disk.full,disk.capacity',
+    'slow, stalled and full disks': 'disk.slow,disk.tail,disk.stall,disk.one_store,disk.full,disk.capacity',
     'clocks': 'clocks',
     'leadership transfers': 'workload.ops.transfer',
     'membership changes': 'workload.change_members',
