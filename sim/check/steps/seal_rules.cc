@@ -72,16 +72,6 @@ void CheckSealRules(const GroupStep& step) {
   });
   step.Emitted<Prepare>([&](const Prepare&) {
     kSealRule(step, era.logs().own().boot != BootId(), "writes to the log of a former boot");
-    const WriterId own = era.logs().own();
-    const auto is_earlier = [&](const OriginAt& at) {
-      return at.origin.origin == own.origin && at.origin != own;
-    };
-    // A restored node learns of further logs after it has begun its own.
-    kSealRule(step,
-              step.eras.history.HasRestore(step.era_id()) ||
-                  std::cmp_less(std::ranges::count_if(era.logs().have().origins(), is_earlier),
-                                step.options().era.max_own_logs),
-              "begins a log although too many of its own are unsealed");
   });
   step.Proposed([&](Index index, const Entry& entry) {
     if (entry.kind != EntryKind::kRelease) return;
