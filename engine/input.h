@@ -134,6 +134,7 @@ struct Applied {
   bool has_history = false;
   LateState late = {};
   Coverage coverage = {};
+  std::uint64_t state_bytes = 0;  // of the keys, values and history that a snapshot would carry
   friend bool operator==(const Applied&, const Applied&) = default;
 };
 struct QueryAnswer {

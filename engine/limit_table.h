@@ -15,7 +15,7 @@
   LIMIT(cheap_to_resend_bytes, 16 << 10, 1, 400, "With more in flight, a leader probes a silent follower instead of resending.") \
   LIMIT(max_apply_batch_bytes, 64 << 10, 1, 400, "Maximum bytes applied in one batch; a larger single entry is still applied.") \
   LIMIT(max_open_era_apply_bytes, 16 << 10, 1, 400, "Maximum bytes applied in one batch while late writes are expected.") \
-  LIMIT(max_absence_timeouts, 150, 2, 8, "Election timeouts for which a leader retains entries for an absent follower.") \
+  LIMIT(max_absence_timeouts, 150, 2, 8, "Election timeouts for which a leader retains entries for an absent follower although a snapshot would be smaller.") \
   LIMIT(digest_checkpoint_every, 256, 2, 32, "Entries between the indexes at which every replica reports its digest.") \
   LIMIT(max_digest_samples, 16, 2, 4, "Digests that a replica keeps of each member.") \
   LIMIT(max_past_boots, 64, 1, 3, "Past boots whose watermarks a node keeps.") \

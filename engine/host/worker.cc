@@ -27,6 +27,7 @@ struct BatchAttempt {
 
 Applied AppliedAnswer(const StateMachine& machine, const BatchAttempt& batch,
                       std::vector<ApplyResult> results) {
+  const history::State* const history = machine.history();
   return {.group = batch.space.group,
           .generation = batch.space.generation,
           .upto = machine.applied(),
@@ -35,9 +36,10 @@ Applied AppliedAnswer(const StateMachine& machine, const BatchAttempt& batch,
           .mode = machine.mode(),
           .rows = machine.compared_digest(),
           .next_expiry_ms = machine.next_expiry_ms(),
-          .has_history = machine.history() != nullptr,
+          .has_history = history != nullptr,
           .late = machine.meta().late,
-          .coverage = machine.meta().coverage};
+          .coverage = machine.meta().coverage,
+          .state_bytes = machine.size().bytes + (history != nullptr ? history->bytes : 0)};
 }
 
 // Whether the replica would stop for data loss. It ignores a failed switch to a state that it has discarded.

@@ -309,6 +309,7 @@ class Raft {
   Index commit() const { return commit_; }
   Index applied() const { return applied_.index; }
   EntryId applied_entry() const { return applied_; }
+  std::uint64_t state_bytes() const { return state_bytes_; }
   // Of the namespace, as of `applied`.
   const ModeState& mode() const { return mode_; }
   // As of `applied`. While a snapshot replaces the state, `mode` is already the snapshot's.
@@ -478,7 +479,8 @@ class Raft {
 
   ModeState mode_;
   LateState late_;
-  Index acted_;  // known to be committed when the node was started
+  std::uint64_t state_bytes_ = 0;  // as of the last entry that this boot applied
+  Index acted_;                    // known to be committed when the node was started
   PersistSeq acts_since_;
   // No entry behind it ended an eventual era. After a start nobody knows more than where the log ended.
   Index maybe_end_;

@@ -558,6 +558,7 @@ void Raft::OnApplied(StepContext& context, const Applied& applied) {
   const bool replayed = replays();
   applied_ = applied.upto;
   late_ = applied.late;
+  state_bytes_ = applied.state_bytes;
   const ModeState before = std::exchange(mode_, applied.mode);
   if (mode_.era != before.era) maybe_end_ = std::max(maybe_end_, applied_.index);
   const bool caught_up = replayed && !replays();

@@ -17,16 +17,18 @@ void EndCatchUpIfOver(Progress& peer, const RaftLog& log, MonoTime now) {
 }
 
 Index NeededByFollowers(std::span<const Progress> peers, const RaftLog& log, const Options& options,
-                        MonoTime now, std::uint64_t max_bytes) {
+                        MonoTime now, std::uint64_t max_bytes, std::uint64_t state_bytes) {
   Index needed = log.last().index;
   for (const Progress& peer : peers) {
     const Index has = std::max(peer.match, peer.log_start);
     if (peer.state == ProgressState::kSnapshot || has < log.start().entry.index) continue;
-    const bool is_within_limits =
-        (log.last().index - has).value() <= options.KeptForLagging() &&
-        log.BytesAfter(has) <= max_bytes &&
-        now - peer.there_at() <
-            options.election_timeout_max * static_cast<std::int64_t>(options.max_absence_timeouts);
+    const std::uint64_t lacked_bytes = log.BytesAfter(has);
+    const bool is_long_absent =
+        now - peer.there_at() >=
+        options.election_timeout_max * static_cast<std::int64_t>(options.max_absence_timeouts);
+    const bool is_within_limits = (log.last().index - has).value() <= options.KeptForLagging() &&
+                                  lacked_bytes <= max_bytes &&
+                                  (!is_long_absent || lacked_bytes <= state_bytes);
     if (is_within_limits || peer.catch_up) needed = std::min(needed, has);
   }
   return needed;

@@ -1,8 +1,8 @@
 // engine/raft/retention.h — how much of its log a leader keeps for followers that lag.
 //
-// Model: replaying the log is cheaper than a snapshot, so a follower's missing entries are kept within limits of entries,
-//   bytes and time without contact. These limits do not apply right after a snapshot: the follower then lags by all that
-//   was written during the transfer, and would need one snapshot after the other.
+// Model: a follower's missing entries are kept within limits of entries and bytes. After a long absence they are kept only
+//   while they are smaller than the snapshot that would replace them. No limit applies right after a snapshot: the follower
+//   then lags by all that was written during the transfer, and would need one snapshot after the other.
 #pragma once
 #include <cstdint>
 #include <span>
@@ -19,6 +19,6 @@ void EndCatchUpIfOver(Progress& peer, const RaftLog& log, MonoTime now);
 
 // The log must start at this index or earlier. A follower that lacks more than `max_bytes` does not count.
 Index NeededByFollowers(std::span<const Progress> peers, const RaftLog& log, const Options& options,
-                        MonoTime now, std::uint64_t max_bytes);
+                        MonoTime now, std::uint64_t max_bytes, std::uint64_t state_bytes);
 
 }  // namespace quorate

@@ -566,7 +566,7 @@ Index Raft::LaggingBound(const StepContext& context) const {
   const Leader* leader = leadership();
   if (leader == nullptr || group_ == kSystemGroup) return log_.last().index;
   return NeededByFollowers(leader->peers, log_, context.options, context.now.mono,
-                           limit_ ? limit_->lagging_bytes : kNoByteLimit);
+                           limit_ ? limit_->lagging_bytes : kNoByteLimit, state_bytes_);
 }
 
 // Where the log should start, given a state store that holds everything up to `applied`.

@@ -21,7 +21,7 @@ constexpr std::size_t kMinDifference = 3;
 // The next leader would not have these entries, and would have to send a snapshot.
 bool KeepsLogForLagging(const StepContext& step, const Raft& raft) {
   const Index needed = NeededByFollowers(raft.leadership()->peers, raft.log(), step.options,
-                                         step.now.mono, kNoByteLimit);
+                                         step.now.mono, kNoByteLimit, raft.state_bytes());
   return needed + Count(step.options.log_keep) < raft.applied();
 }
 

@@ -96,11 +96,14 @@ bool HasAnyLate(const auto& groups) {
 }
 void Fields(auto& io, Is<Applied> auto& x) {
   auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history, late,
-         coverage] = x;
+         coverage, state_bytes] = x;
   io(group, generation, upto, results, ok, mode, rows, next_expiry_ms);
-  if (!io.HasMore(has_history || !late.empty() || HasTables(x))) return;
-  io(has_history);
-  if (!LateIfAny(io, x)) io.Require(has_history);
+  bool has_size = state_bytes != 0;
+  if (!io.HasMore(has_history || has_size || !late.empty() || HasTables(x))) return;
+  io.Flags(has_history, has_size);
+  if (has_size) io(state_bytes);
+  io.Require(has_size == (state_bytes != 0));
+  if (!LateIfAny(io, x)) io.Require(has_history || has_size);
 }
 QUORATE_FIELDS(QueryAnswer, request, reply)
 QUORATE_FIELDS(Answered, id, group, at, answers, ok, merged)

@@ -90,6 +90,20 @@ TEST(Resources, AShortAbsenceNeedsNoSnapshot) {
   EXPECT_GT(snapshots(20), 0u);
 }
 
+// The node is away for some tens of writes of 1 KiB, and for much longer than `max_absence_timeouts`.
+TEST(Resources, ALongAbsenceNeedsASnapshotOnlyIfThatIsSmaller) {
+  const auto snapshots = [](int keys) {
+    return Passing(absl::StrCat(R"("time":{"horizon":"16s"},
+      "schedule":[{"at":"11s","do":"crash","node":"$leader","for":"4s"}],
+      "cluster":{"options":{"snapshot_every":4,"log_keep":2,"log_keep_lagging":1000,"max_absence_timeouts":2}},
+      "workload":{"rate":"10/s","timeout":"100ms","ops":{"put":1},"skew":0,"value_bytes":"1KiB","keys":)",
+                                keys, "}"))
+        .marks["snapshot.installed"];
+  };
+  EXPECT_EQ(snapshots(1000), 0u);
+  EXPECT_GT(snapshots(2), 0u);
+}
+
 TEST(Resources, DeletesFreeAFullDisk) {
   RunResult result = Passing(R"("time":{"horizon":"30s"},"disk":{"capacity":"64KiB"},
     "cluster":{"options":{"log_budget_bytes":"16KiB","session_window":2}},
