@@ -272,7 +272,8 @@ void BufferedKv::Set(const KvRowView& write, std::uint32_t hash) {
   PackedRow* const last = cache_.Find(write.key, hash);
   const bool keeps_key = last != nullptr && last->value() && write.value;
   if (!keeps_key && !known_.empty()) known_.OnWrite(write);
-  if (PackedRow* const row = open_->Set(write, hash, last)) cache_.AddWritten(*row);
+  PackedRow* const row = open_->Set(write, hash, last);  // nullptr: it has changed `last`
+  if (row != nullptr || !keeps_key) cache_.AddWritten(row != nullptr ? *row : *last);
 }
 
 void BufferedKv::Drop(KvDeleteRange range) {

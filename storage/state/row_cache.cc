@@ -9,6 +9,9 @@ constexpr std::size_t kRowsAhead = 4;  // that a loop prefetches for
 constexpr std::size_t kKeptHashes = 16'384;
 // One call of `Evict` gives second chances in so many chunks, which bounds its time.
 constexpr int kMaxSparingChunks = 16;
+// A pass over the queue frees at least half of it, so this rate frees twice as much as is added.
+constexpr std::size_t kCompactedBytesPerAddedByte = 4;
+constexpr std::size_t kToleratedDeadBytes = std::size_t{16} << 20;
 constexpr int kChunksPerSweepStep = 4;
 constexpr std::size_t kMaxErasedBoundaries = 16'384;  // with more, the sweep finishes at once
 
@@ -131,6 +134,10 @@ bool RowCache::IsOverBudget() const {
   return chunk_bytes_ > max_bytes_ / 8 && bytes() > max_bytes_;
 }
 
+bool RowCache::IsMostlyDead() const {
+  return chunk_bytes_ > 2 * index_.live_bytes() + std::min(max_bytes_ / 8, kToleratedDeadBytes);
+}
+
 // Eviction stops a little below the budget, which must not count as space.
 bool RowCache::HasSpaceFor(ReadNeed need) const {
   if (need == ReadNeed::kSummary) return summarizer_ && !summaries_.IsFull();
@@ -138,22 +145,49 @@ bool RowCache::HasSpaceFor(ReadNeed need) const {
 }
 
 void RowCache::Evict() {
+  const std::size_t share = kCompactedBytesPerAddedByte * added_bytes_;
+  while (compacted_bytes_ < share && IsMostlyDead()) compacted_bytes_ += CompactOldestChunk();
+  compacted_bytes_ -= std::min(compacted_bytes_, share);
   for (int chunks = 0; freed_bytes_ < 2 * added_bytes_ && IsOverBudget(); ++chunks)
     freed_bytes_ += EvictOldestChunk(chunks < kMaxSparingChunks ? chunks_.front()->capacity() : 0);
   freed_bytes_ = IsOverBudget() ? freed_bytes_ - 2 * added_bytes_ : 0;
   added_bytes_ = 0;
 }
 
-std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
-  const RowChunkPtr chunk = std::move(chunks_.front());
+RowChunkPtr RowCache::TakeOldestChunk(std::vector<PackedRow*>& indexed_rows) {
+  RowChunkPtr chunk = std::move(chunks_.front());
   chunks_.pop_front();
   chunk_bytes_ -= chunk->capacity();
   if (chunk.get() == filling_) filling_ = nullptr;
-  std::vector<PackedRow*> rows;
   chunk->ForEachRow([&](PackedRow& row) {
     if (row.is_indexed && IsErased(row)) index_.Erase(row);
-    if (row.is_indexed) rows.push_back(&row);
+    if (row.is_indexed) indexed_rows.push_back(&row);
   });
+  return chunk;
+}
+
+std::size_t RowCache::CompactOldestChunk() {
+  std::vector<PackedRow*> rows;
+  const RowChunkPtr chunk = TakeOldestChunk(rows);
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (i + kRowsAhead < rows.size()) index_.Prefetch(rows[i + kRowsAhead]->hash());
+    PackedRow& row = *rows[i];
+    const bool has_value = row.value().has_value();
+    if (!has_value && !row.is_used && !row.is_prefetched) {
+      EvictRow(row);
+      continue;
+    }
+    PackedRow& moved = Append(row.key(), row.hash(), row.value());
+    moved.layer = row.layer;
+    moved.is_used = has_value && row.is_used;
+    moved.is_prefetched = has_value && row.is_prefetched;
+  }
+  return chunk->capacity();
+}
+
+std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
+  std::vector<PackedRow*> rows;
+  const RowChunkPtr chunk = TakeOldestChunk(rows);
   std::size_t kept_bytes = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
     if (i + kRowsAhead < rows.size()) {
@@ -166,13 +200,14 @@ std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
       kept_bytes += row.footprint();
       continue;
     }
-    if (row.layer != 0) Summarize(row);
-    index_.Erase(row);
+    EvictRow(row);
   }
   return chunk->capacity() - kept_bytes;
 }
 
-void RowCache::Summarize(const PackedRow& row) {
+void RowCache::EvictRow(PackedRow& row) {
+  index_.Erase(row);
+  if (row.layer == 0) return;
   last_evicted_layer_ = std::max(last_evicted_layer_, row.layer);
   summary_.clear();
   const OptionalBytes value = row.value();

@@ -3,6 +3,8 @@
 // Model: it indexes the rows of the write buffer, and owns rows that the disk has too. Its own chunks form a queue. Over
 //   budget, the oldest chunk is evicted, and the rows in it that were used get a second chance at the end of the queue.
 //   An evicted row that had been written leaves its *summary* (kv.h) behind, in up to two thirds of the budget.
+//   A row is *live* if it is indexed and has a value. While most of the chunks' bytes are not live, the oldest chunk is
+//   *compacted*: its live or used rows move to the end of the queue. So memory follows the data, however large the budget is.
 //   A range delete hides its keys at once, and a *sweep* then removes them a few chunks at a time.
 // Invariants: a row of the write buffer is never evicted. A summary is current unless its key has an indexed row.
 // Limits: adopted chunks may exceed the budget. Eviction then runs at twice the rate at which rows are added.
@@ -40,6 +42,10 @@ class RowCache {
   void SetMaxBytes(std::size_t max_bytes);
   // Of memory that others use for the cached rows, and that counts towards the budget.
   void SetOtherBytes(std::size_t bytes) { other_bytes_ = bytes; }
+  // The memory that it uses, without the rows of the write buffer.
+  std::size_t bytes() const {
+    return chunk_bytes_ + index_.bytes() + summaries_.bytes() + other_bytes_;
+  }
   // Whether it can take more rows, or summaries, without dropping others of their kind.
   bool HasSpaceFor(ReadNeed need) const;
   // The newest write layer from which a row has been evicted; 0 if there is none.
@@ -67,7 +73,7 @@ class RowCache {
   // As `Expect`. Returns the keys of which not enough is cached. A large cache may leave out one whose hash is that of a cached key.
   std::vector<std::string_view> Prefetch(std::span<const std::string_view> keys, ReadNeed need);
 
-  // Indexes a row of the write buffer. Its chunk must stay alive until it is adopted.
+  // Indexes a row of the write buffer. Its chunk must stay alive until it is adopted. Call it again if the row gains or loses its value.
   void AddWritten(PackedRow& row);
   // Caches a copy of what the disk has.
   PackedRow& AddRead(std::string_view key, OptionalBytes value);
@@ -79,7 +85,7 @@ class RowCache {
   void EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted);
   // Continues the sweep, if there is one, for about a millisecond.
   void Sweep();
-  // Makes space for the rows that were added since the last call.
+  // Makes space for the rows that were added since the last call, and frees dead rows in proportion.
   void Evict();
 
  private:
@@ -87,14 +93,16 @@ class RowCache {
     return !erased_.empty() && erased_.LastCovering(row.key()) > row.erasures;
   }
   void AddToIndex(PackedRow& row);
-  std::size_t bytes() const {
-    return chunk_bytes_ + index_.bytes() + summaries_.bytes() + other_bytes_;
-  }
   bool IsOverBudget() const;
+  bool IsMostlyDead() const;
   PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value);
+  // Removes the oldest chunk from the queue. Its indexed rows stay indexed, and are put into `indexed_rows`.
+  RowChunkPtr TakeOldestChunk(std::vector<PackedRow*>& indexed_rows);
   // Returns the bytes that it freed.
   std::size_t EvictOldestChunk(std::size_t max_kept_bytes);
-  void Summarize(const PackedRow& row);
+  // Returns the chunk's size.
+  std::size_t CompactOldestChunk();
+  void EvictRow(PackedRow& row);
 
   std::size_t max_bytes_;
   RowIndex index_;
@@ -109,6 +117,7 @@ class RowCache {
   std::size_t other_bytes_ = 0;
   std::size_t added_bytes_ = 0;
   std::size_t freed_bytes_ = 0;
+  std::size_t compacted_bytes_ = 0;  // beyond the share of the rows that were added
   std::uint32_t last_evicted_layer_ = 0;
   ErasedRanges erased_;
   std::vector<std::weak_ptr<RowChunk>> next_sweep_;  // all chunks, as of the last range delete

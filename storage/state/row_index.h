@@ -52,8 +52,11 @@ class RowIndexShard {
       ++rows_;
     } else {
       slot.row->is_indexed = false;
+      live_bytes_ -= slot.live_bytes();
     }
-    slot = {&row, row.hash(), static_cast<std::uint32_t>(row.footprint())};
+    slot = {&row, row.hash(), static_cast<std::uint32_t>(row.footprint() & kMaxFootprint),
+            row.value().has_value()};
+    live_bytes_ += slot.live_bytes();
     row.is_indexed = true;
   }
 
@@ -61,6 +64,7 @@ class RowIndexShard {
   void Erase(PackedRow& row) {
     std::size_t hole = PositionOf(row.hash(), [&row](const PackedRow& in) { return &in == &row; });
     REQUIRE(slots_[hole].row == &row);
+    live_bytes_ -= slots_[hole].live_bytes();
     // A later row moves into the hole if its probe passes there.
     for (std::size_t at = Next(hole); slots_[at].row != nullptr; at = Next(at)) {
       if (((at - slots_[at].hash) & mask()) >= ((at - hole) & mask()))
@@ -72,15 +76,20 @@ class RowIndexShard {
   }
 
   std::size_t bytes() const { return slots_.size() * sizeof(Slot); }
+  std::size_t live_bytes() const { return live_bytes_; }
 
  private:
   static constexpr std::size_t kMinSlots = 8;
   static constexpr std::size_t kCacheLineBytes = 64;
   static constexpr std::size_t kPrefetchedRowBytes = 512;  // the processor detects the rest
+  static constexpr std::size_t kMaxFootprint = (std::size_t{1} << 31) - 1;
   struct Slot {
     PackedRow* row = nullptr;
     std::uint32_t hash = 0;
-    std::uint32_t footprint = 0;
+    std::uint32_t footprint : 31 = 0;
+    bool has_value : 1 = false;
+
+    std::size_t live_bytes() const { return has_value ? footprint : 0; }
   };
 
   std::size_t mask() const { return slots_.size() - 1; }
@@ -108,6 +117,7 @@ class RowIndexShard {
 
   std::vector<Slot> slots_ = std::vector<Slot>(kMinSlots);  // a power of two
   std::size_t rows_ = 0;
+  std::size_t live_bytes_ = 0;
   std::size_t grow_at_percent_;
 };
 
@@ -127,6 +137,8 @@ class RowIndex {
   void Insert(PackedRow& row) { Change<&RowIndexShard::Insert>(row); }
   void Erase(PackedRow& row) { Change<&RowIndexShard::Erase>(row); }
   std::size_t bytes() const { return bytes_; }
+  // The footprints of the indexed rows that had a value when they were last inserted.
+  std::size_t live_bytes() const { return live_bytes_; }
 
  private:
   std::size_t ShardOf(std::uint32_t hash) const { return hash * shards_.size() >> 32; }
@@ -135,12 +147,15 @@ class RowIndex {
   void Change(PackedRow& row) {
     RowIndexShard& shard = shards_[ShardOf(row.hash())];
     bytes_ -= shard.bytes();
+    live_bytes_ -= shard.live_bytes();
     (shard.*kChange)(row);
+    live_bytes_ += shard.live_bytes();
     bytes_ += shard.bytes();
   }
 
   std::vector<RowIndexShard> shards_;
   std::size_t bytes_ = 0;
+  std::size_t live_bytes_ = 0;
 };
 
 }  // namespace quorate

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
@@ -538,6 +539,43 @@ TEST_F(ColdCache, MissesPayForWarmingUntilTheCacheIsFull) {
   EXPECT_EQ(Load("key:0"), CacheLoader::kNoLoad);
   for (std::uint64_t i = 104; i < 500; ++i) ASSERT_TRUE(kv_.Get(StoredKey(9000 + i)).ok());
   EXPECT_LT(Warm(), 30);
+}
+
+// Each load writes 200 MB to a cache that could hold them all, and leaves 5 MB alive.
+TEST(BufferedKv, MemoryFollowsTheLiveRows) {
+  constexpr std::uint64_t kKeys = 1'250;
+  const std::string value(4'000, 'v');
+  const std::string padding(4'000, 'k');
+  const std::function<KvBatch(std::uint64_t)> loads[] = {
+      [&](std::uint64_t i) {
+        return KvBatch{KvPut{NumberedKey(kKeys + i % 100), value}};
+      },
+      // Deleted in the layer that wrote it, and in a later one.
+      [&](std::uint64_t i) {
+        return KvBatch{KvPut{NumberedKey(kKeys + i), value}, KvDelete{NumberedKey(kKeys + i)}};
+      },
+      [&](std::uint64_t i) {
+        return KvBatch{KvPut{NumberedKey(kKeys + i + 100), value},
+                       KvDelete{NumberedKey(kKeys + i)}};
+      },
+      [&](std::uint64_t i) { return KvBatch{KvDelete{NumberedKey(i) + padding}}; }};
+  for (const auto& load : loads) {
+    SCOPED_TRACE(&load - loads);
+    CountingDisk disk;
+    BufferedKv kv(disk, 1024 * kMiB);
+    for (std::uint64_t i = 0; i < kKeys; ++i)
+      ASSERT_TRUE(kv.Write({KvPut{NumberedKey(i), value}}).ok());
+    std::size_t most_bytes = 0;
+    for (std::uint64_t i = 0; i < 50'000; ++i) {
+      ASSERT_TRUE(kv.Write(load(i)).ok());
+      if (i % 50 == 49) kv.Sync().IgnoreError();
+      most_bytes = std::max(most_bytes, kv.cache().bytes());
+    }
+    EXPECT_LT(most_bytes, 40 * kMiB);
+    const std::size_t reads = disk.reads;
+    for (std::uint64_t i = 0; i < kKeys; ++i) ASSERT_EQ(*kv.Get(NumberedKey(i)), value);
+    EXPECT_EQ(disk.reads, reads);
+  }
 }
 
 TEST(BufferedKv, AGrowingValueTakesAFewTimesItsSize) {
