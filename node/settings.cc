@@ -143,7 +143,7 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.client_memory_mb); }},
     {"cache_mb",
      "size in MiB of the state store's read cache; \"auto\" is a quarter of the memory of the "
-     "machine or its control group",
+     "machine or its control group, or less if the node's other limits need that",
      [](Settings& s) { return Place(CacheSize{&s.cache_mb}); }},
     {"map_buffer_mb",
      "size in MiB at which the state store's write buffer is flushed to disk; a slow disk can "
@@ -307,7 +307,7 @@ absl::Status Take(const Json& value, const Place& place) {
           [&](std::uint64_t* to) { return number(*to, std::numeric_limits<std::int64_t>::max()); },
           [&](CacheSize to) {
             if (value == "auto") {
-              *to.mb = std::min(ReadMemoryLimit() / 4 >> 20, kMostBufferMb);
+              *to.mb = AutomaticCacheMb(ReadMemoryLimit());
             } else if (!number(*to.mb, std::numeric_limits<std::int64_t>::max()).ok()) {
               return WrongValue(
                   absl::StrCat("expected a number from 0 to ", kMostBufferMb, ", or \"auto\""));
@@ -687,6 +687,14 @@ absl::Status Check(const Settings& settings) {
 
 }  // namespace
 
+std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes) {
+  constexpr std::uint64_t kOtherLimitsMb = 1'792;  // their defaults, and a margin
+  constexpr std::uint64_t kSmallCacheMb = 256;
+  const std::uint64_t memory_mb = memory_bytes >> 20;
+  const std::uint64_t spare_mb = memory_mb - std::min(memory_mb, kOtherLimitsMb);
+  return std::min({memory_mb / 4, std::max(spare_mb, kSmallCacheMb), kMostBufferMb});
+}
+
 Identity IdentityOf(const Settings& settings) {
   return Identity{DigestOf(settings.cluster).value, settings.node, kFirstIncarnation};
 }
@@ -748,7 +756,9 @@ std::string SettingsReference(ReferenceForm form) {
   if (form == ReferenceForm::kMarkdown)
     out = "| Setting | Default | Description |\n|---|---|---|\n";
   for (const Field& field : kFields) {
-    const std::string value = ShowSetting(field.at(defaults)).dump();
+    const Place place = field.at(defaults);
+    const std::string value =
+        (std::holds_alternative<CacheSize>(place) ? Json("auto") : ShowSetting(place)).dump();
     if (form == ReferenceForm::kMarkdown) {
       absl::StrAppend(&out, "| `", field.name, "` | `", value, "` | ", field.about, " |\n");
     } else {

@@ -18,8 +18,12 @@
 #include "engine/record.h"
 #include "net/api/settings.h"
 #include "net/transport/tcp.h"
+#include "node/monitor/resources.h"
 
 namespace quorate {
+
+// What `cache_mb` is as "auto", for a process that may use `memory_bytes`.
+std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes);
 
 struct Settings : ProtocolSettings {
   std::map<NodeId, Endpoint> members;  // where each can be reached by the others
@@ -36,7 +40,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t scrub_rate_mb = 4;  // per second and store; 0: no background scrub
   Duration scrub_pause = Seconds(3600);
   Duration damage_confirm = Seconds(15);
-  std::uint64_t cache_mb = 256;
+  std::uint64_t cache_mb = AutomaticCacheMb(ReadMemoryLimit());
   std::uint64_t map_buffer_mb = 64;
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;

@@ -26,7 +26,7 @@ RANDOM_PERCENT = 50  # of each value: it compresses to about half
 ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
 GRPC_PORTS_AHEAD = 300
 LARGE_CACHE_MB = 1152  # holds the large set, in about the memory that Redis needs for it
-# Quorate's defaults, which a scaled-down run shrinks together with the data.
+# The settings of `quorate dev`, which a scaled-down run shrinks together with the data.
 SCALED_SETTINGS = {'cache_mb': 256, 'map_buffer_mb': 64, 'log_budget_mb': 512}
 RETAINED_REVISIONS = 1_000_000
 RETAINED_BYTES = 256 << 20

@@ -139,7 +139,8 @@ class Cluster:
         self.directory = pathlib.Path(directory)
         self.port = port
         self.ids = range(1, size + 1)
-        self.settings = {'members': {node: f'127.0.0.1:{port + 10 + node}' for node in self.ids}, 'disk_reserve_mb': 16, **settings}
+        self.settings = {'members': {node: f'127.0.0.1:{port + 10 + node}' for node in self.ids}, 'disk_reserve_mb': 16, 'cache_mb': 256,
+                         **settings}
         self.processes = {}
         self.tls = self.login = None  # for its clients; the login is USER:PASSWORD
 

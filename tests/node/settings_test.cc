@@ -59,10 +59,17 @@ TEST(Settings, AreReadAsTheyArePrinted) {
   EXPECT_EQ(Print(ReadSettings(Words{"--config", path}, {}).value()), Print(settings));
 }
 
-TEST(Settings, AnAutomaticCacheTakesAQuarterOfTheMemory) {
-  const std::uint64_t quarter_mb = ReadMemoryLimit() >> 22;
-  EXPECT_EQ(ReadSettings(And({"--cache-mb", "auto"}), {})->cache_mb, quarter_mb);
-  EXPECT_EQ(ReadSettings(kLeast, Words{"QUORATE_CACHE_MB=auto"})->cache_mb, quarter_mb);
+TEST(Settings, AnAutomaticCacheLeavesRoomForTheOtherLimits) {
+  for (const auto& [memory_mb, cache_mb] :
+       {std::pair(512U, 128U), {1024, 256}, {2048, 256}, {2304, 512}, {4096, 1024}, {65536, 16384}})
+    EXPECT_EQ(AutomaticCacheMb(std::uint64_t{memory_mb} << 20), cache_mb) << memory_mb;
+}
+
+TEST(Settings, TheCacheIsAutomaticByDefault) {
+  const std::uint64_t automatic_mb = AutomaticCacheMb(ReadMemoryLimit());
+  EXPECT_EQ(ReadSettings(kLeast, {})->cache_mb, automatic_mb);
+  EXPECT_EQ(ReadSettings(And({"--cache-mb", "auto"}), {})->cache_mb, automatic_mb);
+  EXPECT_EQ(ReadSettings(kLeast, Words{"QUORATE_CACHE_MB=auto"})->cache_mb, automatic_mb);
   EXPECT_EQ(ReadSettings(And({"--cache-mb", "7"}), Words{"QUORATE_CACHE_MB=auto"})->cache_mb, 7u);
   EXPECT_EQ(ErrorOf(And({"--cache-mb", "1g"})),
             "--cache-mb: expected a number from 0 to 1048576, or \"auto\"");
