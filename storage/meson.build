@@ -68,6 +68,7 @@ rocks_lib = static_library(
   'state/rocks_levels.cc',
   'state/rocks_manifest.cc',
   'state/rocks_parallel_reads.cc',
+  'state/rocks_read_check.cc',
   'state/rocks_read_watch.cc',
   'state/rocks_reads.cc',
   'state/rocks_reclaimer.cc',

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "storage/state/rocks_status.h"
+#include "storage/state/rocks_read_check.h"
 
 namespace quorate {
 namespace {
@@ -54,7 +54,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
  public:
   ReopeningFile(rocksdb::FileSystem& files, HandleCache& cache, std::string name,
                 std::uint64_t size, const rocksdb::FileOptions& options)
-      : files_(files), cache_(cache), name_(std::move(name)), size_(size), options_(options) {}
+      : files_(files), cache_(cache), check_(std::move(name), size), options_(options) {}
   ~ReopeningFile() override { cache_.Remove(slot_); }
   ReopeningFile(const ReopeningFile&) = delete;
   ReopeningFile& operator=(const ReopeningFile&) = delete;
@@ -63,7 +63,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
     handle = cache_.Find(slot_);
     if (handle != nullptr) return rocksdb::IOStatus::OK();
     std::unique_ptr<rocksdb::FSRandomAccessFile> file;
-    rocksdb::IOStatus status = files_.NewRandomAccessFile(name_, options_, &file, nullptr);
+    rocksdb::IOStatus status = files_.NewRandomAccessFile(check_.name(), options_, &file, nullptr);
     if (!status.ok()) return status;
     handle = std::move(file);
     cache_.Insert(slot_, handle);
@@ -76,7 +76,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
     FileHandle handle;
     rocksdb::IOStatus status = Open(handle);
     if (status.ok()) status = handle->Read(offset, size, options, result, scratch, debug);
-    if (status.ok()) return CheckReadLength(name_, size_, offset, size, result->size());
+    if (status.ok()) return check_.Check(offset, size, result->ToStringView());
     return status.IsPathNotFound() ? rocksdb::IOStatus::Corruption(status.ToString()) : status;
   }
   rocksdb::IOStatus Prefetch(std::uint64_t offset, std::size_t size,
@@ -98,8 +98,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
  private:
   rocksdb::FileSystem& files_;
   HandleCache& cache_;
-  const std::string name_;
-  const std::uint64_t size_;
+  const FileReadCheck check_;
   const rocksdb::FileOptions options_;
   mutable HandleCache::Slot slot_;
 };

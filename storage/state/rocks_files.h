@@ -3,7 +3,7 @@
 // Model: RocksDB keeps every SST file open. Here only the most recently read files
 //   hold a descriptor; any other is reopened by name for its next read. RocksDB's own `max_open_files` would reopen
 //   files in the middle of a scan, where some releases lose read errors (rocks_kv.cc), and a compaction can exceed it.
-// Errors: a read of a file that has vanished or shrunk reports Corruption.
+// Errors: a read of a file that has vanished, or that fails rocks_read_check.h, reports Corruption.
 // Limits: `max_open`, plus one file for each thread that is reading. Threads: any.
 #pragma once
 #include <cstddef>

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "storage/state/rocks_manifest.h"
+#include "storage/state/rocks_read_check.h"
 #include "storage/state/rocks_status.h"
 
 namespace quorate {
@@ -101,22 +102,20 @@ class MeteredFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   MeteredFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string name,
               std::uint64_t file_size, const ReadMeter& meter)
       : FSRandomAccessFileOwnerWrapper(std::move(file)),
-        name_(std::move(name)),
-        file_size_(file_size),
+        check_(std::move(name), file_size),
         meter_(meter) {}
 
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
     rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
-    if (status.ok()) status = CheckReadLength(name_, file_size_, offset, size, result->size());
+    if (status.ok()) status = check_.Check(offset, size, result->ToStringView());
     if (!status.ok() || meter_(result->size())) return status;
     return rocksdb::IOStatus::Aborted("the scrub was stopped");
   }
 
  private:
-  const std::string name_;
-  const std::uint64_t file_size_;
+  const FileReadCheck check_;
   const ReadMeter& meter_;
 };
 

@@ -1,6 +1,5 @@
 #include "storage/state/rocks_status.h"
 
-#include <rocksdb/io_status.h>
 #include <rocksdb/status.h>
 
 #include <algorithm>
@@ -33,13 +32,6 @@ bool IsMediaError(const rocksdb::Status& status) {
   return std::ranges::any_of(std::array{EIO, EBADMSG, EUCLEAN}, [&text](int code) {
     return text.find(": " + std::generic_category().message(code)) != std::string::npos;
   });
-}
-
-rocksdb::IOStatus CheckReadLength(const std::string& file, std::uint64_t file_size,
-                                  std::uint64_t offset, std::size_t wanted, std::size_t read) {
-  if (read == wanted || offset + read >= file_size) return rocksdb::IOStatus::OK();
-  return rocksdb::IOStatus::Corruption(
-      file, absl::StrCat("truncated: nothing at offset ", offset + read));
 }
 
 }  // namespace quorate

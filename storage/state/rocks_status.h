@@ -1,6 +1,5 @@
 // storage/state/rocks_status.h — translates RocksDB's errors, and tells damage from errors that may pass.
 #pragma once
-#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -8,7 +7,6 @@
 #include "absl/status/status.h"
 
 namespace rocksdb {
-class IOStatus;
 class Status;
 }  // namespace rocksdb
 
@@ -23,8 +21,5 @@ absl::Status StatusOf(const rocksdb::Status& status, std::string_view doing);
 absl::Status ReadStatusOf(const rocksdb::Status& status, std::string_view doing);
 // Whether the device failed (EIO), or the file system found its own data corrupt (EBADMSG, EUCLEAN).
 bool IsMediaError(const rocksdb::Status& status);
-// Corruption if a read shows that the file has become shorter than `file_size`. RocksDB's readahead would fail an assertion.
-rocksdb::IOStatus CheckReadLength(const std::string& file, std::uint64_t file_size,
-                                  std::uint64_t offset, std::size_t wanted, std::size_t read);
 
 }  // namespace quorate

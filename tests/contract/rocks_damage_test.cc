@@ -36,12 +36,12 @@ struct SstFile {
   std::uint64_t data_bytes = 0;  // the data blocks come first
 };
 
-void FlipBit(const SstFile& file, std::uint64_t offset) {
+void FlipBit(const SstFile& file, std::uint64_t offset, int bit = 2) {
   std::fstream bytes(file.path, std::ios::in | std::ios::out | std::ios::binary);
   bytes.seekg(static_cast<std::streamoff>(offset));
   const int byte = bytes.get();
   bytes.seekp(static_cast<std::streamoff>(offset));
-  ASSERT_TRUE(bytes.put(static_cast<char>(byte ^ 4)).flush());
+  ASSERT_TRUE(bytes.put(static_cast<char>(byte ^ (1 << bit))).flush());
 }
 
 absl::StatusOr<Rows> ScanAll(const KvReader& kv, std::size_t page_rows) {
@@ -176,6 +176,26 @@ TEST_F(RocksDamage, NoFlippedBitChangesTheResultOfAScanOverRangeDeletions) {
     }
   }
   EXPECT_GT(failures, 200);
+}
+
+// RocksDB parses the properties block, which is among these, before it verifies the checksum.
+TEST_F(RocksDamage, NoFlippedBitAtTheEndOfAFileAbortsItsReader) {
+  Create(RangeDeletions::kNone);
+  const SstFile& file = files().front();
+  const std::uint64_t size = std::filesystem::file_size(file.path);
+  for (std::uint64_t offset = size - 128; offset < size; ++offset) {
+    for (int bit = 0; bit < 8; ++bit) {
+      SCOPED_TRACE(testing::Message() << "offset " << offset << " of " << size << ", bit " << bit);
+      FlipBit(file, offset, bit);
+      const absl::StatusOr<Rows> found = OpenAndScan(1000);
+      FlipBit(file, offset, bit);
+      if (found.ok()) {
+        EXPECT_TRUE(*found == rows());
+      } else {
+        ExpectNames(found.status(), file);
+      }
+    }
+  }
 }
 
 TEST_F(RocksDamage, APinnedViewReportsAShortRead) {
