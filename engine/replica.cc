@@ -560,7 +560,7 @@ void Replica::Settle(ReplicaContext& context) {
       forwarding_.OnClockChanged(context);
     }
     RaiseClusterVersion(context);
-    switches_.Drive(context, modes_.eras(), modes_.Finish(context));
+    switches_.Drive(context, modes_.eras(), modes_.Finish(context), disk_.notice().sync_time);
     expiry_.Drive(context);
     strips_.Drive(context, modes_.eras());
     drain_.Drive(context);
@@ -675,7 +675,7 @@ const Era* Replica::era(GroupId group) const {
 
 std::optional<SwitchOutlook> Replica::Outlook(Now now, GroupId group) const {
   std::optional<SwitchOutlook> outlook =
-      switches_.Outlook(view(), modes_.eras(), now, group, disk_.sync_time());
+      switches_.Outlook(view(), modes_.eras(), now, group, disk_.notice().sync_time);
   if (outlook) outlook->guards.has_history = expiry_.expiries().HasHistory(group);
   return outlook;
 }

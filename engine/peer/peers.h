@@ -22,8 +22,7 @@ struct PeerLink {
   MonoTime heard{};      // when anything came over it last, the link itself included
   DiskNotice disk = {};  // the last one over this link
   std::optional<MonoTime> stall_ended_at = {};  // the last one that it reported over this link
-  Duration sync_time = {};        // the last one that it reported; an idle peer reports none
-  ClusterVersion supported = {};  // as announced over this link
+  ClusterVersion supported = {};                // as announced over this link
   friend bool operator==(const PeerLink&, const PeerLink&) = default;
 };
 
@@ -65,7 +64,6 @@ class PeerTable {
       if (link.node != node) continue;
       if (link.disk.condition == DiskCondition::kStalled) link.stall_ended_at = now;
       link.disk = notice;
-      if (notice.sync_time > Duration()) link.sync_time = notice.sync_time;
     }
   }
   void SetVersion(NodeId node, ClusterVersion supported) {

@@ -79,7 +79,7 @@ void DiskMonitor::OnSync(const StepContext& step, Duration took, std::uint64_t b
   if (syncs_.size() < kMinSyncsForMedian) return;
   Durations times;
   for (const Sync& sync : syncs_) times.push_back(sync.took);
-  notice_.sync_time = sync_time_ = MedianOf(std::move(times));
+  notice_.sync_time = MedianOf(std::move(times));
 }
 
 void DiskMonitor::OnBacklog(const StepContext& step, const StateBacklog& backlog) {

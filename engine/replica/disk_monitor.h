@@ -44,8 +44,6 @@ class DiskMonitor {
   const DiskNotice& notice() const { return notice_; }
   Duration sync_wait() const { return sync_wait_; }  // as of the last step
   Duration last_sync() const { return last_sync_; }
-  // The last median. Unlike that of the notice, it outlasts an idle time.
-  Duration sync_time() const { return sync_time_; }
   bool IsLogStalled(const Options& options) const { return sync_wait_ > StallLimit(options); }
   bool IsStateStoreStalled(MonoTime now, const Options& options) const;
   // Whether a stall is a reason for clients to leave: most peers are better off, or requests time out anyway.
@@ -69,7 +67,6 @@ class DiskMonitor {
   Duration sync_wait_;
   Duration paused_for_;  // during the current sync
   Duration last_sync_;
-  Duration sync_time_;
 
   absl::InlinedVector<Sync, 8> syncs_;  // the latest, oldest first
   MonoTime outlier_since_ = kNever;     // of the median sync

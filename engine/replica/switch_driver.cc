@@ -100,8 +100,22 @@ void TransferToParticipant(ReplicaContext& context, Raft& raft) {
   }
 }
 
+// The participants whose disks would make the fenced phase time out. An idle member reports no sync time, and needs few syncs.
+NodeSet TooSlowToDrain(const ReplicaView& view, const Raft& raft, Duration own_sync_time) {
+  const Duration limit = view.options.era.fenced_most / kSyncsWhileFenced;
+  NodeSet slow;
+  if (own_sync_time > limit) Insert(slow, view.self());
+  for (const PeerLink& link : view.peers.links()) {
+    if (link.disk.sync_time > limit && raft.configuration().IsMember(link.node) &&
+        !Contains(raft.mode().absent, link.node))
+      Insert(slow, link.node);
+  }
+  return slow;
+}
+
 // The next step of a switch to strong, and the members that block it.
-SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
+SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era,
+                          Duration own_sync_time) {
   const Options& options = view.options;
   const ModeState& mode = raft.mode();
   const SwitchProgress progress(era.core(), era.writes());
@@ -119,6 +133,7 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options.heartbeat * 3));
     AddCatchUpBlockers(view, now, mode, era, next);
     AddSwitchTime(view, now, next);
+    next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, raft, own_sync_time));
     return next;
   }
   next.step.kind = StepKind::kComplete;
@@ -143,17 +158,6 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kNotDrained, missing);
   }
   return next;
-}
-
-// The members whose disks will probably make the fenced phase time out. The switch is tried anyway.
-NodeSet TooSlowToDrain(const ReplicaView& view, const NodeSet& members, Duration own_sync_time) {
-  const Duration limit = view.options.era.fenced_most / kSyncsWhileFenced;
-  NodeSet slow;
-  if (own_sync_time > limit) Insert(slow, view.self());
-  for (const PeerLink& link : view.peers.links()) {
-    if (link.sync_time > limit && Contains(members, link.node)) Insert(slow, link.node);
-  }
-  return slow;
 }
 
 void AddMembersAndDebts(const ReplicaView& view, Now now, const Raft& raft,
@@ -184,7 +188,7 @@ Duration PhaseTimeout(const Options& options, Phase phase) {
 
 // A thousand switches may be in progress, so a step does not check them all.
 void SwitchDriver::Drive(ReplicaContext& context, const EraTable& eras,
-                         const std::vector<GroupId>& moved) {
+                         const std::vector<GroupId>& moved, Duration own_sync_time) {
   const MonoTime now = context.step.now.mono;
   std::vector<GroupId> due;
   for (const GroupId group : moved) {
@@ -206,7 +210,7 @@ void SwitchDriver::Drive(ReplicaContext& context, const EraTable& eras,
   for (const GroupId group : due) {
     const auto found = switches_.find(group);
     if (found == switches_.end() || !found->second.leads) continue;
-    found->second.check_at = Advance(context, eras, group, found->second);
+    found->second.check_at = Advance(context, eras, group, found->second, own_sync_time);
     wakeup_ = std::min(wakeup_, found->second.check_at);
   }
 }
@@ -233,23 +237,22 @@ bool SwitchDriver::Track(const ReplicaContext& context, GroupId group) {
 }
 
 // A member that is unreachable for longer than a reconnect takes aborts the switch. A diverged member aborts it at once
-// after the fence; before the fence, there is time for a repair.
+// after the fence; before the fence, there is a short time for a repair, and for a slow disk to recover.
 MonoTime SwitchDriver::AbortAt(const Options& options, const Switch& current, Phase phase,
                                const SwitchBlocker& blocker) {
   const MonoTime until = current.since + PhaseTimeout(options, phase);
   if (blocker.why == GivenUp::kNoMajority) return current.since;
-  if (blocker.why == GivenUp::kAbsenteeLeads)
+  if (blocker.why == GivenUp::kDiffers && phase != Phase::kPredrain) return current.since;
+  if (blocker.why == GivenUp::kAbsenteeLeads || blocker.why == GivenUp::kDiffers ||
+      blocker.why == GivenUp::kNotDrained)
     return std::min(until, current.since + options.era.fenced_most);
-  if (blocker.why == GivenUp::kDiffers)
-    return phase == Phase::kPredrain ? std::min(until, current.since + options.era.fenced_most)
-                                     : current.since;
   if (blocker.why == GivenUp::kMemberAway && current.away_since != kNever)
     return std::min(until, current.away_since + options.election_timeout_max);
   return until;
 }
 
 MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, GroupId group,
-                               Switch& current) {
+                               Switch& current, Duration own_sync_time) {
   const Options& options = context.step.options;
   Raft& raft = context.groups.at(group);
   const ModeState& mode = raft.mode();
@@ -258,7 +261,8 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
   const EraSlot* slot = eras.Current(context.groups, group);
   if (slot == nullptr || !slot->era.state().is_ready()) return now < until ? until : kNever;
 
-  SwitchPlan next = PlanSwitchStep(context.view(), context.step.now, raft, slot->era);
+  SwitchPlan next =
+      PlanSwitchStep(context.view(), context.step.now, raft, slot->era, own_sync_time);
   bool due = next.blockers.empty();
   if (next.blockers.empty()) AssertParticipantsDecide(raft);
   if (!due) {
@@ -295,9 +299,7 @@ std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, cons
   if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry
   const EraSlot* slot = eras.Current(view.groups, group);
   if (slot == nullptr || !slot->era.state().is_ready()) return std::nullopt;
-  SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era);
-  if (outlook.now.phase == Phase::kSteady)
-    next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, slot->members, own_sync_time));
+  const SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era, own_sync_time);
   outlook.blockers.insert(outlook.blockers.end(), next.blockers.begin(), next.blockers.end());
   outlook.to_fetch = SwitchProgress(slot->era.core(), slot->era.writes()).EntriesToFetch();
   outlook.round_trips = kRoundTrips + (outlook.to_fetch > 0 ? 1 : 0);

@@ -18,7 +18,8 @@ namespace quorate {
 class SwitchDriver {
  public:
   // Checks the switches that are due, or whose group or era the step has touched. `moved`: the groups of those eras.
-  void Drive(ReplicaContext& context, const EraTable& eras, const std::vector<GroupId>& moved);
+  void Drive(ReplicaContext& context, const EraTable& eras, const std::vector<GroupId>& moved,
+             Duration own_sync_time);
   void Forget(GroupId group) { switches_.erase(group); }
   MonoTime NextWakeup() const { return wakeup_; }
 
@@ -41,7 +42,7 @@ class SwitchDriver {
   bool Track(const ReplicaContext& context, GroupId group);
   // Returns when to check again at the latest.
   static MonoTime Advance(ReplicaContext& context, const EraTable& eras, GroupId group,
-                          Switch& current);
+                          Switch& current, Duration own_sync_time);
   // When the switch is aborted if `blocker` remains.
   static MonoTime AbortAt(const Options& options, const Switch& current, Phase phase,
                           const SwitchBlocker& blocker);

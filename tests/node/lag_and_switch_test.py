@@ -108,7 +108,7 @@ class ReportsTest(unittest.TestCase):
         # The write in flight at the fence still completes, within two syncs, and the next one then needs at least one.
         self.assertGreater(json.loads(done.stdout.splitlines()[-1])['write_pause_ms'], fenced_ms - 700)
 
-    def test_the_dry_run_predicts_that_syncs_are_too_slow(self):
+    def test_syncs_that_are_too_slow_block_the_dry_run_and_the_switch(self):
         self.start(slow_sync_ms=500)
         wait_until(lambda: self.quorate('ns', 'mode', 'carts', 'strong', '--check').returncode == 0, 'nothing blocks the switch')
         self.slow.symlink_to('node3/log')
@@ -119,6 +119,14 @@ class ReportsTest(unittest.TestCase):
             return done.returncode == 1 and 'node 3 syncs its disk so slowly' in done.stdout
 
         wait_until(is_predicted, 'the dry run names node 3')
+        self.quorate('ns', 'mode', 'carts', 'strong')
+
+        def events():
+            self.send(1, 'SET', 'key', 'v')
+            return [event['event'] for event in self.cluster.events(1) if str(event['event']).startswith('switch.')]
+
+        wait_until(lambda: len(events()) > 1, 'the switch takes its next step')
+        self.assertEqual(events(), ['switch.started', 'switch.aborted'])
 
     def test_a_member_returns_after_many_deletes(self):
         self.start()

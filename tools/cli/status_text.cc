@@ -26,7 +26,8 @@ constexpr auto kSwitchReasons = std::to_array<SwitchReason>({
     {"not-fenced", "has not yet confirmed that it stopped accepting writes",
      "a member did not confirm that it stopped accepting writes"},
     {"not-drained", "has not yet fetched all writes from the other members",
-     "a member did not fetch all writes in time"},
+     "a member did not fetch all writes in time, or its disk was too slow to start the write "
+     "pause"},
     {"differs", "has diverged from the other members: its data may be corrupt",
      "a member had diverged from the others"},
     {"member-ahead", "has a clock that is ahead, or has not yet learned the cluster time",
@@ -233,9 +234,9 @@ std::string HistoryStatusText(const RespReply& history) {
 
 std::string SwitchBlockerText(const std::string& why, std::int64_t member,
                               const std::string& phase) {
-  if (phase == "steady" && why == "not-drained")
+  if ((phase == "steady" || phase == "predrain") && why == "not-drained")
     return absl::StrCat("node ", member,
-                        " syncs its disk so slowly that the write pause may reach its limit; "
+                        " syncs its disk so slowly that the write pause would reach its limit; "
                         "raise election_timeout_max_ms");
   if (member == 0 && why == "member-away")
     return "the namespace has no leader: too few members are reachable";
