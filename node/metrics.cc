@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/health/route.h"
 #include "engine/host.h"
 #include "node/metrics_page.h"
 #include "node/monitor/monitor.h"
@@ -153,10 +154,10 @@ void WriteRaft(const Host& host, Now now, const GroupWatch& groups, Page& page) 
     page.Add(label, raft.leads() ? 1 : 0);
   });
   page.Begin("namespace_quorum_reachable", "gauge",
-             "1 if this node can reach a majority of the namespace's voters, itself included.");
+             "1 if this node reaches a majority of the namespace's voters, and a leader that can "
+             "commit.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
-    const std::size_t voters = raft.configuration().incoming.size();
-    page.Add(label, host.replica().VotersInReach(raft, now.mono) > voters / 2 ? 1 : 0);
+    page.Add(label, HasQuorum(host.replica(), raft, now.mono) ? 1 : 0);
   });
   page.Begin("namespace_write_unavailable_seconds_total", "counter",
              "Time during which the namespace could not accept writes through this node: it had "

@@ -52,6 +52,11 @@ bool HasPathToCommit(const Replica& replica, const Raft& raft) {
   });
 }
 
+bool HasQuorum(const Replica& replica, const Raft& raft, MonoTime now) {
+  return HasPathToCommit(replica, raft) &&
+         replica.VotersInReach(raft, now) >= MajorityOf(raft.configuration().incoming.size());
+}
+
 Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group, MonoTime now) {
   const Raft* const raft = replica.group(group);
   if (replica.removal().is_removed() || raft == nullptr || !raft->configuration().IsValid())

@@ -14,6 +14,9 @@ namespace quorate {
 // Whether this node leads and a quorum can take its entries, or it is connected to the leader.
 bool HasPathToCommit(const Replica& replica, const Raft& raft);
 
+// What `quorate health`, the metric `namespace_quorum_reachable` and its alert say about the quorum.
+bool HasQuorum(const Replica& replica, const Raft& raft, MonoTime now);
+
 Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group, MonoTime now);
 
 }  // namespace quorate

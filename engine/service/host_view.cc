@@ -122,9 +122,7 @@ class HostView final : public NodeView {
                          host_.health().catch_up().LagOf(group, now_.mono),
                          replica_.VotersInReach(*raft, now_.mono)};
     details.is_waiting = raft->recovery().is_waiting();
-    details.has_quorum =
-        HasPathToCommit(replica_, *raft) &&
-        details.voters_in_reach >= MajorityOf(raft->configuration().incoming.size());
+    details.has_quorum = HasQuorum(replica_, *raft, now_.mono);
     if (!raft->leads()) return details;
     for (const Progress& peer : raft->leadership()->peers) {
       const Count missing = raft->commit() - std::min(raft->commit(), peer.match);
