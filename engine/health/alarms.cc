@@ -281,6 +281,11 @@ AlarmCases FindFutureTimestamps(const Observed& seen) {
   return cases;
 }
 
+AlarmCases FindTooManyRestarts(const Observed& seen) {
+  return InGroups(seen,
+                  [&](const Raft& raft) { return HasTooManyRestarts(seen.replica, raft.group()); });
+}
+
 // A recovery usually takes a moment, so the alarm stays on for long enough to be scraped.
 AlarmCases FindOldDisk(const Observed& seen) {
   constexpr Duration kLeastTime = Seconds(10);
@@ -480,6 +485,9 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"duplicate_node", kOnlyWarns, FindDuplicateNodes,
      "stop the copy that is not the member; the log event peer.connection_ended has its address"},
+
+    {"too_many_restarts", kStallsNode, FindTooManyRestarts,
+     "this node refuses eventual writes; stop restarting it, and reconnect it to a majority"},
 };
 
 }  // namespace

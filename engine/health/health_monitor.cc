@@ -2,6 +2,8 @@
 
 #include <variant>
 
+#include "engine/eventual/log_sealer.h"
+
 namespace quorate {
 namespace {
 
@@ -62,6 +64,11 @@ std::optional<Duration> TimestampLead(const Replica& replica, GroupId group, Now
   if (era == nullptr || Admits(era->clock().last(), date, replica.options().era.clock))
     return std::nullopt;
   return Duration{DateOf(era->clock().last()).ns - date.ns};
+}
+
+bool HasTooManyRestarts(const Replica& replica, GroupId group) {
+  const Era* const era = replica.era(group);
+  return era != nullptr && HasTooManyOwnLogs(replica.options().era, era->logs());
 }
 
 void HealthMonitor::OnInput(const Input& input, MonoTime now) {
@@ -133,6 +140,7 @@ const char* HealthMonitor::WhyNotReadyForEventual(const Replica& replica, GroupI
     if (era->fence().is_fenced() && IsLeaderless(replica, *raft, now.mono))
       return "mode switch is stuck";
     if (TimestampLead(replica, group, now)) return kHasFutureTimestamps;
+    if (HasTooManyRestarts(replica, group)) return "too many restarts";
   }
   return catch_up_.HasStarted(group) ? nullptr : NameOf(catch_up_.FreshnessOf(group));
 }

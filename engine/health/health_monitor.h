@@ -17,6 +17,8 @@ ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
 LateSummary SummarizeLate(const Replica& replica, GroupId group);
 // How far the HLC of an eventual namespace is ahead of cluster time; nullopt: not so far that writes are refused.
 std::optional<Duration> TimestampLead(const Replica& replica, GroupId group, Now now);
+// Whether an eventual namespace refuses this node's writes until the logs of its earlier boots are sealed.
+bool HasTooManyRestarts(const Replica& replica, GroupId group);
 
 // What is wrong with the state store, apart from damage.
 struct StoreHealth {

@@ -177,7 +177,11 @@ const char* MemberStateName(MemberState state) {
 const char* AvailabilityOf(const NodeContext& node, GroupId id, const GroupDetails& group) {
   const FallbackPhase phase = node.view.LateOf(id).fallback.phase;
   if (phase == FallbackPhase::kActive) return "fallback";
-  if (!group.has_quorum) return group.mode == Mode::kEventual ? "local" : "no quorum";
+  if (!group.has_quorum) {
+    const bool serves =
+        group.mode == Mode::kEventual && node.view.WhyNotReadyForEventual(id) == nullptr;
+    return serves ? "local" : "no quorum";
+  }
   return phase == FallbackPhase::kOff ? "ok" : "draining";
 }
 

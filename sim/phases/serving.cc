@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "engine/health/route.h"
@@ -33,6 +34,16 @@ bool HasPutAfter(const OriginLog& log, Stamp stamp) {
   return false;
 }
 
+// Whether the logs of its earlier boots leave this boot no room for its own.
+bool HasNoRoomForLog(const Machine& machine, const Era& era) {
+  const WriterId own = era.logs().own();
+  const auto earlier = std::ranges::count_if(era.logs().have().origins(), [&](const OriginAt& at) {
+    return at.origin.origin == own.origin;
+  });
+  return era.logs().at(own).last().seq == OriginSeq() &&
+         std::cmp_greater_equal(earlier, machine.replica()->options().era.max_own_logs);
+}
+
 }  // namespace
 
 void ServingMonitor::OnLook(const Soundness& sound) {
@@ -52,6 +63,7 @@ void ServingMonitor::OnLook(const Soundness& sound) {
       }
       LookAtQuorum(*machine, *raft, seen);
       LookAtTimestamps(*machine, group);
+      LookAtRestarts(*machine, group);
       LookAtSpace(*machine, *raft, seen);
     }
   }
@@ -145,7 +157,7 @@ void ServingMonitor::LookAtQuorum(const Machine& machine, const Raft& raft, Seen
   const Era* const era = replica.era(group);
   if (era == nullptr || !era->state().is_ready() || era->state().has_diverged() ||
       era->fence().is_fenced() || raft.replays() || replica.removal().is_removed() ||
-      !Contains(raft.configuration().incoming, machine.id()) ||
+      !Contains(raft.configuration().incoming, machine.id()) || HasNoRoomForLog(machine, *era) ||
       LeadOfStamp(machine, era->clock().last()) > replica.options().era.clock.bound)
     return;
   const char* const problem = EventualProblemOf(machine, group);
@@ -190,6 +202,20 @@ void ServingMonitor::LookAtTimestamps(const Machine& machine, GroupId group) {
                         group.value(), " for ", lead.ns, " ns");
   });
   ExpectAlarm(machine, "future_timestamps");
+}
+
+void ServingMonitor::LookAtRestarts(const Machine& machine, GroupId group) {
+  const Replica& replica = *machine.replica();
+  const Era* const era = replica.era(group);
+  if (era == nullptr || replica.group(group)->mode().mode != Mode::kEventual ||
+      !HasNoRoomForLog(machine, *era))
+    return;
+  shared_.verdicts.Expect(
+      Check::kReadyNodeServes, EventualProblemOf(machine, group) != nullptr, [&] {
+        return absl::StrCat(NodeName(machine.id()), " is ready, although its restarts leave it ",
+                            "no log to write to in group ", group.value());
+      });
+  ExpectAlarm(machine, "too_many_restarts");
 }
 
 void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen) {

@@ -41,6 +41,7 @@ class ServingMonitor {
   void LookAtQuorum(const Machine& machine, const Raft& raft, Seen& seen);
   void LookAtDamage(const Machine& machine, const Raft& raft);
   void LookAtTimestamps(const Machine& machine, GroupId group);
+  void LookAtRestarts(const Machine& machine, GroupId group);
   void LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen);
   void ExpectAlarm(const Machine& machine, const char* name);
   std::int64_t TrueFor(std::optional<std::int64_t>& since, bool holds) const;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "engine/base/prf.h"
 #include "tests/cluster/cluster.h"
@@ -653,12 +654,25 @@ TEST(Restart, ANodeWithTooManyUnsealedLogsRefusesWritesUntilTheyAreSealed) {
   options.era.max_own_logs = 5;
   RestoredCluster cluster(options);
   cluster.nodes.Isolate(kC);
+  const auto expect_report = [&](const char* reason) {
+    const Host& host = *cluster.nodes.host(kC);
+    const Now now = cluster.nodes.NowAt(kC);
+    EXPECT_STREQ(host.health().WhyNotReadyForEventual(host.replica(), kEventual, now), reason);
+    for (const Alarm& alarm : host.health().Alarms(host.replica(), now)) {
+      if (std::string_view(alarm.name) != "too_many_restarts") continue;
+      EXPECT_EQ(alarm.is_active, reason != nullptr);
+    }
+  };
   for (int i = 0; i < 5; ++i) RestartAndWrite(cluster, kC, i);
+  cluster.nodes.Run(Seconds(3));
+  expect_report(nullptr);
   cluster.nodes.Restart(kC);
   cluster.nodes.Run(Seconds(1));
   EXPECT_EQ(cluster.Submit(kC, PutTxn("refused", "v")).kind, OutcomeKind::kNotApplied);
+  expect_report("too many restarts");
   cluster.nodes.Heal();
   cluster.ExpectHealed();
+  expect_report(nullptr);
 }
 
 TEST(Restart, AnIdleNamespaceGetsNoLogAndNoEntry) {
