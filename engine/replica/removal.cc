@@ -55,6 +55,10 @@ bool Removal::OnNotice(ReplicaContext& context, const EraTable& eras, const Remo
       if (replicated < last) unreplicated_[key.first] += last.value() - replicated.value();
     }
   }
+  // Writes of fallback, or that a switch has left out. The cluster may have decided some since this node last heard from it.
+  for (const auto& [id, late] : context.late.logs()) {
+    if (id.origin.origin == origin && late.pending() > 0) unreplicated_[id.group] += late.pending();
+  }
   if (std::exchange(is_removed_, true)) return false;
   SOMETIMES(true, "members.told_of_removal");
   context.step.out.Record(MarkRemoved{});

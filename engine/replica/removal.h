@@ -2,7 +2,7 @@
 //
 // Model: no leader replicates to a removed node, so it may never learn of its removal from a log. Any member that hears from
 //   it replies with a notice instead. The node then refuses every request, also after a restart, and reports the eventual
-//   writes that only it holds.
+//   and late writes that only it holds.
 // Invariants: a notice is sent only once the removal cannot be cancelled.
 // Source: docs/operate/members.md.
 #pragma once

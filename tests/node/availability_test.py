@@ -71,16 +71,20 @@ class AvailabilityTest(unittest.TestCase):
 
     def test_a_removed_node_that_returns_is_told_and_reports_its_writes(self):
         self.ask(3, 'GET', 'absent', namespace='carts')  # it cannot learn of the namespace later
-        self.cluster.kill(3)
+        self.ask(1, 'NS.FALLBACK', 'default', 'ALLOW')
+        self.ask(3, 'GET', 'absent')
+        self.cluster.stop(3)
         self.ask(1, 'CLUSTER.REMOVE', 3, 'LOST')
         wait_until(lambda: self.members(1) == self.members(2) == [1, 2], 'node 3 is removed')
         for node in (1, 2):
             self.cluster.stop(node)
         self.cluster.start(NODE, 3)
-        self.ask(3, 'SET', 'only at node 3', 1, namespace='carts')
+        self.ask(3, 'NS.FALLBACK', 'default', 'START')
+        for namespace in ('carts', 'default'):
+            self.ask(3, 'SET', 'only at node 3', 1, namespace=namespace)
         self.cluster.start(NODE, 1, 2)
-        wait_until(lambda: self.cluster.events(3, 'namespace.writes_left_behind'), 'node 3 reports its write')
-        self.assertEqual(self.cluster.events(3, 'namespace.writes_left_behind')[0]['namespace'], 'carts')
+        wait_until(lambda: {event['namespace'] for event in self.cluster.events(3, 'namespace.writes_left_behind')} == {'carts', 'default'},
+                   'node 3 reports its eventual write and its fallback write')
         self.assert_serve(1, 2)
         self.cluster.kill(1, 2)
         links = len(self.cluster.events(1, 'peer.up'))

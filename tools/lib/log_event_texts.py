@@ -130,8 +130,8 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'This node has learned of a different leader of the namespace, or of the first one since it started.',
             'If leaders change often, look for slow disks, an unreliable network or `loop.stalled`.'),
         'namespace.writes_left_behind': (
-            'This node was removed from the cluster, and the members lack so many entries of its writes to this eventual '
-            'namespace. An entry holds one write or a batch of them.',
+            'This node was removed from the cluster, and the members lack up to so many entries of its eventual or fallback '
+            'writes to this namespace. An entry holds one write or a batch of them.',
             'Keep the data directory if you need them; see [removed nodes](../operate/members.md#removed-nodes).'),
         'namespace.state_lost': (
             'The state is missing, damaged or older than the log. The node answers `LOADING` for the namespace until it is repaired.',
