@@ -25,10 +25,19 @@ void ListMember(const Rpc& rpc, NodeId id, const std::optional<GroupDetails>& ra
     member.add_peerurls("http://" + Render(address->second));
 }
 
-// Patroni lists the members before it logs in. Without a login, a client is told only of the node that it has reached.
-void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
+void ReplyWithMembers(Rpc& rpc, GroupId group) {
+  const std::optional<GroupDetails> raft = rpc.node().view.DetailsOf(group);
+  if (!raft) return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   pb::MemberListResponse response;
+  FillLocalHeader(rpc, *response.mutable_header());
+  for (const NodeId id : raft->configuration.Members()) ListMember(rpc, id, raft, response);
+  rpc.Reply(response);
+}
+
+// Patroni lists the members before it logs in. Without a login, a client is told only of the node that it has reached.
+void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& request) {
   if (!rpc.Has(Access::kOpen)) {
+    pb::MemberListResponse response;
     ListMember(rpc, rpc.node().settings.node, std::nullopt, response);
     response.mutable_header()->set_member_id(rpc.node().settings.node.value());
     return rpc.Reply(response);
@@ -36,11 +45,12 @@ void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
   const std::optional<GroupId> group =
       rpc.Require(Access::kOpen) ? FindBoundGroup(rpc) : std::nullopt;
   if (!group) return;
-  const std::optional<GroupDetails> raft = rpc.node().view.DetailsOf(*group);
-  if (!raft) return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
-  FillLocalHeader(rpc, *response.mutable_header());
-  for (const NodeId id : raft->configuration.Members()) ListMember(rpc, id, raft, response);
-  rpc.Reply(response);
+  if (!request.linearizable()) return ReplyWithMembers(rpc, *group);
+  // Any linearizable read confirms the quorum.
+  const history::Step step = history::Read{.keys = {"members"}, .count_only = true};
+  Ask(rpc, {&step, 1}, false, [&rpc](history::Result& /*result*/, const service::Result& whole) {
+    ReplyWithMembers(rpc, whole.group);
+  });
 }
 
 std::vector<pb::AlarmType> AlarmsOfNode(const NodeContext& node, GroupId group) {

@@ -562,6 +562,16 @@ class ProbeTest(unittest.TestCase):
 
 
 class CrashTest(unittest.TestCase):
+    def test_only_a_linearizable_member_list_needs_a_quorum(self):
+        cluster = self.enterContext(Quorate(NODE, PORT))
+
+        def members(linearizable):
+            return len(post(cluster.endpoints[1], 'cluster/member/list', {'linearizable': linearizable})[1].get('members', []))
+
+        wait_until(lambda: members(True) == 3, 'node 1 lists the members')
+        cluster.nodes.kill(2, 3)
+        self.assertEqual((members(True), members(False)), (0, 3))
+
     def test_a_node_that_restarts_alone_serves_serializable_reads(self):
         """It shows what it had flushed. If the crash came before that, the write is repeated and gets more time."""
         cluster = self.enterContext(Quorate(NODE, PORT))
