@@ -9,6 +9,7 @@ import pathlib
 import shutil
 import signal
 import socket
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -58,6 +59,23 @@ class KubernetesTest(unittest.TestCase):
         self.assertEqual(kept, old[-6:])
         self.assertIn('1 key', self.quorate(1, 'backup', '--verify', self.top / 'backups' / new))
 
+    def check_the_backup_job_on_a_full_volume(self):
+        volume = self.top / 'backups'
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=128k', 'tmpfs', volume], check=True)
+        self.addCleanup(subprocess.run, ['umount', volume], check=True)
+
+        def run_job():
+            return self.hosts.start(1, JOB['spec']['containers'][0], self.config_maps).wait(120), sorted(os.listdir(volume))
+
+        older, latest = '20200101T000000Z.backup', '20200102T000000Z.backup'
+        (volume / latest).write_bytes(bytes(128 << 10))
+        self.assertEqual(run_job(), (1, [latest]))
+        for name in (latest, older):
+            (volume / name).write_bytes(bytes(64 << 10))
+        code, (kept, new) = run_job()
+        self.assertEqual((code, kept), (0, latest))
+        self.assertIn('1 key', self.quorate(1, 'backup', '--verify', volume / new))
+
     def test_the_container_restarts_its_node_after_a_disk_error_and_forwards_signals(self):
         top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (top / 'quorate-node').write_text('''#!/bin/sh
@@ -101,6 +119,7 @@ class KubernetesTest(unittest.TestCase):
         socket.create_connection((kube_pods.address(0), PORTS['grpc']), timeout=10).close()
         self.stop(0)
         self.check_the_backup_job()
+        self.check_the_backup_job_on_a_full_volume()
         self.start(0)
         self.wait_until_ready(0)
 

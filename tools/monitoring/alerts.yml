@@ -311,3 +311,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has acknowledged writes that were not applied"
           description: Review them with quorate ns conflicts --late, and clear the list.
+      - alert: QuorateBackupOld
+        # From kube-state-metrics. A job that has never succeeded counts from its creation.
+        expr: time() - max by (namespace) ({__name__=~"kube_cronjob_(status_last_successful_time|created)", cronjob="quorate-backup"}) > 26 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup job in {{ $labels.namespace }} has not succeeded for 26 hours"
+          description: Read the log of its last pod. See Backups in kubernetes.md.

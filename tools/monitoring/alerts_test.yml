@@ -627,3 +627,17 @@ tests:
             exp_annotations:
               summary: bad has acknowledged writes that were not applied
               description: Review them with quorate ns conflicts --late, and clear the list.
+  - interval: 1m
+    input_series:
+      - {series: 'kube_cronjob_created{namespace="bad",cronjob="quorate-backup"}', values: 0x1700}
+      - {series: 'kube_cronjob_created{namespace="good",cronjob="quorate-backup"}', values: 0x1700}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="good",cronjob="quorate-backup"}', values: _x1440 86400x260}
+    alert_rule_test:
+      - {alertname: QuorateBackupOld, eval_time: 25h, exp_alerts: []}
+      - alertname: QuorateBackupOld
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {namespace: bad, severity: warning}
+            exp_annotations:
+              summary: The backup job in bad has not succeeded for 26 hours
+              description: Read the log of its last pod. See Backups in kubernetes.md.

@@ -229,8 +229,17 @@ spec:
                 - |
                   cd /var/lib/quorate-backups
                   file=`date -u +%Y%m%dT%H%M%SZ`.backup
-                  quorate backup "$file" --user admin --password-file /run/quorate/admin.password
-                  quorate backup --verify "$file"
+                  rm -f -- unverified unverified.partial-*
+                  until output=`quorate backup unverified --user admin --password-file /run/quorate/admin.password 2>&1`; do
+                    echo "$output" >&2
+                    # On a full volume, delete the oldest backup and try again, but keep the latest one.
+                    echo "$output" | grep -Eq 'No space left on device|Disk quota exceeded'
+                    oldest=`ls -r -- *.backup | tail -n +2 | tail -n 1`
+                    test -n "$oldest"
+                    rm -v -- "$oldest"
+                  done
+                  quorate backup --verify unverified
+                  mv unverified "$file"
                   ls -r -- *.backup | tail -n +"$KEEP" | tail -n +2 | xargs -r rm --
               env:
                 - {name: KEEP, value: "7"}
