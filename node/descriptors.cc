@@ -46,10 +46,10 @@ absl::Status CheckDescriptorLimit() {
                    "for the default max_clients (ulimit -n, or LimitNOFILE in systemd)"));
 }
 
-std::uint64_t FitMaxClients(std::uint64_t max_clients, std::size_t extra_listeners,
+std::uint64_t FitMaxClients(std::uint64_t max_clients, std::size_t extra_descriptors,
                             Journal& journal) {
   DescriptorBudget budget = BudgetDescriptors();
-  budget.clients -= std::min(budget.clients, extra_listeners);
+  budget.clients -= std::min(budget.clients, extra_descriptors);
   if (max_clients <= budget.clients) return max_clients;
   journal.Say("clients.limited", {{"max_clients", budget.clients},
                                   {"configured", max_clients},

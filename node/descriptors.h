@@ -25,8 +25,8 @@ void RaiseDescriptorLimit();
 DescriptorBudget BudgetDescriptors();
 // FailedPrecondition: the limit leaves no descriptor for a client.
 absl::Status CheckDescriptorLimit();
-// The setting, or the clients' share if that is smaller, which is logged. `extra_listeners` come out of that share.
-std::uint64_t FitMaxClients(std::uint64_t max_clients, std::size_t extra_listeners,
+// The setting, or the clients' share if that is smaller, which is logged. `extra_descriptors` come out of that share.
+std::uint64_t FitMaxClients(std::uint64_t max_clients, std::size_t extra_descriptors,
                             Journal& journal);
 
 }  // namespace quorate

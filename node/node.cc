@@ -135,6 +135,8 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   // Before any thread: each would take the signals.
   absl::StatusOr<Poller> poller = Poller::Make({SIGHUP});
   if (!poller.ok()) return poller.status();
+  absl::StatusOr<std::vector<Poller>> io_pollers = ClientSockets::MakePollers(settings.io_threads);
+  if (!io_pollers.ok()) return io_pollers.status();
   absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
   absl::StatusOr<std::vector<RespListener>> clients = ListenForResp(settings);
@@ -150,10 +152,12 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   absl::StatusOr<Stores> stores = OpenUntilProven(settings, journal, shutdown);
   if (!stores.ok()) return stores.status();
   Settings effective = settings;
-  const std::size_t extra_listeners = settings.sentinel_listen.empty() ? 0 : clients->size();
-  effective.max_clients = FitMaxClients(settings.max_clients, extra_listeners, journal);
+  const std::size_t extra_descriptors = (settings.sentinel_listen.empty() ? 0 : clients->size()) +
+                                        settings.io_threads * ClientSockets::kDescriptorsPerThread;
+  effective.max_clients = FitMaxClients(settings.max_clients, extra_descriptors, journal);
   effective.engine.kv.version1_sizes = stores->version1_sizes;
-  Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
+  Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc),
+              *std::move(io_pollers)};
   std::unique_ptr<Node> node(new Node(effective, journal, supervisor, *std::move(poller),
                                       *std::move(stores), *std::move(trust), ports, after));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
@@ -186,8 +190,9 @@ Node::Node(const Settings& settings, Journal& journal, Supervisor& supervisor, P
       host_(boot_from_, EngineOptions(settings_),
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_, &reads_.loader()}),
       context_{settings_, members_.places(), now_, service_, *view_, users_ ? &*users_ : nullptr},
-      clients_(poller_, client_memory_, context_, counters_, std::move(ports.clients)),
-      grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
+      sockets_(poller_, std::move(ports.io_pollers)),
+      clients_(poller_, sockets_, client_memory_, context_, counters_, std::move(ports.clients)),
+      grpc_(poller_, sockets_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
             trust_.alternate_token_secret) {
   context_.backups = &backups_;
   context_.metrics = [this] { return Metrics(); };
@@ -340,6 +345,7 @@ void Node::Turn() {
   monitor_.BeginIteration(due, now_.mono);
   peers_.inbox().OnPoll(now_.mono);
   poller_.Dispatch();
+  sockets_.Dispatch();
   // A peer's cluster time must be paired with a clock reading from after its frame was read. With an earlier one, a stall
   // in between would move cluster time forward, and keys would expire early.
   now_ = ReadClocks();
@@ -657,7 +663,9 @@ void Node::AnswerClients() {
   clients_.OnWatchesReady(watches);
   clients_.Flush(results);
   grpc_.Flush(results, watches);
+  sockets_.EndTurn();
   admin_->Turn();
+  sockets_.EndTurn();  // an admin request may have evicted a client
 }
 
 void Node::Work() {

@@ -71,6 +71,7 @@ class Node {
     std::vector<RespListener> clients;
     std::vector<Fd> admin;
     std::vector<Fd> grpc;  // empty if there is none
+    std::vector<Poller> io_pollers;
   };
   Node(const Settings& settings, Journal& journal, Supervisor& supervisor, Poller poller,
        Stores stores, Trust trust, Ports& ports, BootNumber after);
@@ -150,6 +151,7 @@ class Node {
   RealProcess process_{settings_, users_, authenticator_, scrubber_};
   NodeContext context_;
   ClientMemory client_memory_{journal_, settings_.client_memory_mb};
+  ClientSockets sockets_;
   RespServer clients_;
   std::unique_ptr<Admin> admin_;
   rpc::Server grpc_;

@@ -24,13 +24,15 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 using Members = std::map<NodeId, Endpoint>;
-// A size in MiB, or "auto".
-struct CacheSize {
-  std::uint64_t* mb;
+// A number, or "auto" for the one that suits this machine.
+struct Automatic {
+  std::uint64_t* number;
+  std::uint64_t (*choose)();
+  std::uint64_t most;
 };
 // Where a field's value stands.
 using Place = std::variant<std::string*, std::uint64_t*, bool*, Duration*, Endpoint*, NodeId*,
-                           Members*, CacheSize>;
+                           Members*, Automatic>;
 
 struct Field {
   const char* name;
@@ -39,6 +41,7 @@ struct Field {
 };
 
 constexpr std::uint64_t kMostBufferMb = 1 << 20;
+constexpr std::uint64_t kMaxIoThreads = 64;
 constexpr std::uint64_t kMaxSentinelNamespaces = 10'000;
 constexpr std::uint64_t kLeastClientMb = 64;  // the largest reply fits
 
@@ -137,6 +140,13 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.insecure_listen); }},
     {"max_clients", "maximum number of client connections; further connections are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
+    {"io_threads",
+     "number of threads for the sockets and TLS of client connections; with 0, the event loop does "
+     "that work; \"auto\" is one for every four cores, up to four",
+     [](Settings& s) {
+       return Place(Automatic{&s.io_threads, [] { return AutomaticIoThreads(ReadCoreLimit()); },
+                              kMaxIoThreads});
+     }},
     {"client_memory_mb",
      "memory limit in MiB for the buffered requests and replies of all clients, on all ports "
      "together; above it, the clients that use the most are disconnected",
@@ -144,7 +154,10 @@ const Field kFields[] = {
     {"cache_mb",
      "size in MiB of the state store's read cache; \"auto\" is a quarter of the memory of the "
      "machine or its control group, or less if the node's other limits need that",
-     [](Settings& s) { return Place(CacheSize{&s.cache_mb}); }},
+     [](Settings& s) {
+       return Place(Automatic{&s.cache_mb, [] { return AutomaticCacheMb(ReadMemoryLimit()); },
+                              kMostBufferMb});
+     }},
     {"map_buffer_mb",
      "size in MiB at which the state store's write buffer is flushed to disk; a slow disk can "
      "raise memory use to four times this",
@@ -305,12 +318,12 @@ absl::Status Take(const Json& value, const Place& place) {
             return absl::OkStatus();
           },
           [&](std::uint64_t* to) { return number(*to, std::numeric_limits<std::int64_t>::max()); },
-          [&](CacheSize to) {
+          [&](Automatic to) {
             if (value == "auto") {
-              *to.mb = AutomaticCacheMb(ReadMemoryLimit());
-            } else if (!number(*to.mb, std::numeric_limits<std::int64_t>::max()).ok()) {
+              *to.number = to.choose();
+            } else if (!number(*to.number, std::numeric_limits<std::int64_t>::max()).ok()) {
               return WrongValue(
-                  absl::StrCat("expected a number from 0 to ", kMostBufferMb, ", or \"auto\""));
+                  absl::StrCat("expected a number from 0 to ", to.most, ", or \"auto\""));
             }
             return absl::OkStatus();
           },
@@ -346,7 +359,7 @@ Json ShowSetting(const Place& place) {
   return std::visit(
       Match{[](const std::string* at) { return Json(*at); },
             [](const std::uint64_t* at) { return Json(*at); },
-            [](CacheSize at) { return Json(*at.mb); }, [](const bool* at) { return Json(*at); },
+            [](Automatic at) { return Json(*at.number); }, [](const bool* at) { return Json(*at); },
             [](const Duration* at) { return Json(at->ns / 1'000'000); },
             [](const Endpoint* at) { return Json(Render(*at)); },
             [](const NodeId* at) { return Json(at->value()); },
@@ -394,7 +407,7 @@ absl::Status TakeText(std::string_view text, const Field& field, Settings& setti
   if (std::holds_alternative<bool*>(place) && (text == "true" || text == "false")) {
     value = text == "true";
   } else if (std::holds_alternative<std::uint64_t*>(place) ||
-             std::holds_alternative<CacheSize>(place) || std::holds_alternative<Duration*>(place) ||
+             std::holds_alternative<Automatic>(place) || std::holds_alternative<Duration*>(place) ||
              std::holds_alternative<NodeId*>(place)) {
     std::uint64_t number = 0;
     const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -645,6 +658,8 @@ absl::Status Check(const Settings& settings) {
   if (absl::Status sentinel = CheckSentinel(settings); !sentinel.ok()) return sentinel;
   if (absl::Status known = CheckMaxClusterVersion(settings); !known.ok()) return known;
   if (settings.max_clients == 0) return WrongValue("max_clients: must be at least 1");
+  if (settings.io_threads > kMaxIoThreads)
+    return WrongValue(absl::StrCat("io_threads: expected a number from 0 to ", kMaxIoThreads));
   if (settings.cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.map_buffer_mb < 1 || settings.map_buffer_mb > kMostBufferMb)
@@ -693,6 +708,11 @@ std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes) {
   const std::uint64_t memory_mb = memory_bytes >> 20;
   const std::uint64_t spare_mb = memory_mb - std::min(memory_mb, kOtherLimitsMb);
   return std::min({memory_mb / 4, std::max(spare_mb, kSmallCacheMb), kMostBufferMb});
+}
+
+// The loop, the log's thread and compactions need cores too, and more threads than four would only wait for the loop.
+std::uint64_t AutomaticIoThreads(std::uint64_t cores) {
+  return std::min<std::uint64_t>(cores / 4, 4);
 }
 
 Identity IdentityOf(const Settings& settings) {
@@ -758,7 +778,7 @@ std::string SettingsReference(ReferenceForm form) {
   for (const Field& field : kFields) {
     const Place place = field.at(defaults);
     const std::string value =
-        (std::holds_alternative<CacheSize>(place) ? Json("auto") : ShowSetting(place)).dump();
+        (std::holds_alternative<Automatic>(place) ? Json("auto") : ShowSetting(place)).dump();
     if (form == ReferenceForm::kMarkdown) {
       absl::StrAppend(&out, "| `", field.name, "` | `", value, "` | ", field.about, " |\n");
     } else {

@@ -24,6 +24,8 @@ namespace quorate {
 
 // What `cache_mb` is as "auto", for a process that may use `memory_bytes`.
 std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes);
+// Likewise for `io_threads`.
+std::uint64_t AutomaticIoThreads(std::uint64_t cores);
 
 struct Settings : ProtocolSettings {
   std::map<NodeId, Endpoint> members;  // where each can be reached by the others
@@ -40,6 +42,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t scrub_rate_mb = 4;  // per second and store; 0: no background scrub
   Duration scrub_pause = Seconds(3600);
   Duration damage_confirm = Seconds(15);
+  std::uint64_t io_threads = AutomaticIoThreads(ReadCoreLimit());
   std::uint64_t cache_mb = AutomaticCacheMb(ReadMemoryLimit());
   std::uint64_t map_buffer_mb = 64;
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;

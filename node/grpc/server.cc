@@ -1,7 +1,5 @@
 #include "node/grpc/server.h"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -32,28 +30,26 @@ class Server::Connection final : public Waiter,
       : Holder(server.memory_),
         server_(server),
         id_(id),
-        stream_(std::move(fd), TlsOf(server)),
-        peer_{PeerOf(stream_.fd()), LocalAddressOf(stream_.fd())} {
+        socket_(server.sockets_.Open(Stream(std::move(fd), TlsOf(server)), kBytesPerRead, *this)),
+        peer_{PeerOf(socket_->fd()), LocalAddressOf(socket_->fd())} {
     peer_.is_tls = server.tls_ != nullptr;
-    server_.poller_.Add(stream_.fd().get(), *this, wants_);
     SetDeadline(kTimeToLogIn);
   }
   ~Connection() override { CloseSocket(); }
 
   void CloseSocket() {
     if (is_closed()) return;
-    server_.poller_.Remove(stream_.fd().get(), *this);
-    stream_.Close();
+    socket_->Close();
     protocol_.reset();
     ClearDeadline();
   }
 
   void OnReady(Readiness ready) override {
     // Without input there is nothing to tell a broken connection by, and it would be reported again and again.
-    if (ready.to_end && !wants_.to_read) return server_.Close(*this);
+    if (ready.to_end && !wants_input_) return server_.Close(*this);
     if (ready.to_read) {
-      const std::optional<std::string_view> got = stream_.Read(server_.buffer_);
-      if (!got || stream_.has_ended() || !Receive(*got)) return server_.Close(*this);
+      const std::optional<std::string_view> got = socket_->Read();
+      if (!got || socket_->has_ended() || !Receive(*got)) return server_.Close(*this);
       server_.scheduler_->RunWoken();
     }
     Touch();
@@ -67,10 +63,10 @@ class Server::Connection final : public Waiter,
   // false: the connection is over.
   bool Flush() {
     bool has_more = protocol_ != nullptr;
-    if (stream_.queued() > 0 && !stream_.Flush()) return false;
-    for (int i = 0; has_more && i < kWritesAtOnce && !stream_.is_blocked(); ++i) {
-      has_more = protocol_->Produce(stream_.out(), kBytesPerWrite);
-      if (!stream_.Flush()) return false;
+    if (socket_->queued() > 0 && !socket_->Flush()) return false;
+    for (int i = 0; has_more && i < kWritesAtOnce && !socket_->is_blocked(); ++i) {
+      has_more = protocol_->Produce(socket_->out(), kBytesPerWrite);
+      if (!socket_->Flush()) return false;
     }
     if (protocol_ != nullptr && protocol_->is_over()) {
       protocol_.reset();
@@ -78,15 +74,14 @@ class Server::Connection final : public Waiter,
       SetDeadline(kTimeToClose);
     }
     // Closing while the client is sending would reset the connection, and discard the last responses.
-    if (is_ending_ && stream_.queued() == 0 && !std::exchange(has_sent_all_, true)) {
-      stream_.SendCloseNotify();
-      shutdown(stream_.fd().get(), SHUT_WR);
+    if (is_ending_ && socket_->queued() == 0 && !std::exchange(has_sent_all_, true)) {
+      socket_->SendCloseNotify();
+      socket_->EndSending();
     }
-    const Readiness wants{.to_read = protocol_ == nullptr || protocol_->wants_input(),
-                          .to_write = stream_.is_blocked() || (has_more && !is_ending_),
-                          .to_end = true};
-    if (std::exchange(wants_, wants) != wants)
-      server_.poller_.Change(stream_.fd().get(), *this, wants_);
+    wants_input_ = protocol_ == nullptr || protocol_->wants_input();
+    socket_->Want({.to_read = wants_input_,
+                   .to_write = socket_->is_blocked() || (has_more && !is_ending_),
+                   .to_end = true});
     return true;
   }
 
@@ -100,9 +95,9 @@ class Server::Connection final : public Waiter,
   void Abort() {
     if (protocol_ == nullptr || is_closed()) return;
     protocol_->Abort();
-    if (!stream_.is_blocked())
-      protocol_->Produce(stream_.out(), stream_.out().size() + kBytesOfGoaway);
-    stream_.Flush();
+    if (!socket_->is_blocked())
+      protocol_->Produce(socket_->out(), socket_->out().size() + kBytesOfGoaway);
+    socket_->Flush();
   }
 
   // Returns whether it may stay.
@@ -115,10 +110,12 @@ class Server::Connection final : public Waiter,
   }
 
   std::uint64_t id() const { return id_; }
-  bool is_closed() const { return !stream_.fd().is_open(); }
+  bool is_closed() const { return !socket_->is_open(); }
   // Updates its share of the memory. May close any connection.
   void Weigh() {
-    if (!is_closed()) Hold(stream_.queued() + (protocol_ == nullptr ? 0 : protocol_->held_bytes()));
+    if (is_closed()) return;
+    Hold(socket_->queued() + socket_->unread_bytes() +
+         (protocol_ == nullptr ? 0 : protocol_->held_bytes()));
   }
   ClientMemory::Client Describe() const override {
     return {peer_.address, "read responses sooner, make fewer calls at once"};
@@ -148,7 +145,7 @@ class Server::Connection final : public Waiter,
     }
     first_bytes_.append(bytes);
     if (first_bytes_.size() < kHttp2Prefix.size()) return true;
-    peer_.certificate_name = stream_.PeerCommonName();
+    peer_.certificate_name = socket_->PeerCommonName();
     if (first_bytes_.starts_with(kHttp2Prefix)) {
       protocol_ = MakeHttp2(*server_.scheduler_, peer_, *this);
     } else if (first_bytes_[0] >= 'A' && first_bytes_[0] <= 'Z' &&
@@ -170,26 +167,27 @@ class Server::Connection final : public Waiter,
 
   Server& server_;
   const std::uint64_t id_;
-  Stream stream_;
+  const std::unique_ptr<ClientSocket> socket_;
   Peer peer_;
   std::string first_bytes_;
   std::unique_ptr<Protocol> protocol_;
-  Readiness wants_{.to_read = true, .to_end = true};
   std::optional<std::multimap<MonoTime, std::uint64_t>::iterator> deadline_;
+  bool wants_input_ = true;
   bool is_ending_ = false;
   bool has_sent_all_ = false;
 };
 
-Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
-               std::string token_secret, std::string alternate_token_secret)
+Server::Server(Poller& poller, ClientSockets& sockets, ClientMemory& memory, NodeContext& node,
+               std::vector<Fd> listeners, std::string token_secret,
+               std::string alternate_token_secret)
     : poller_(poller),
+      sockets_(sockets),
       memory_(memory),
       node_(node),
       listeners_(std::move(listeners)),
       scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret),
                                              std::move(alternate_token_secret))),
-      gateway_(std::make_unique<Gateway>(*scheduler_)),
-      buffer_(kBytesPerRead) {}
+      gateway_(std::make_unique<Gateway>(*scheduler_)) {}
 
 Server::~Server() {
   if (is_open_) {

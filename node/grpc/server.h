@@ -15,6 +15,7 @@
 
 #include "net/api/call.h"
 #include "node/client_memory.h"
+#include "node/io/client_sockets.h"
 #include "node/poller.h"
 
 namespace quorate::rpc {
@@ -25,8 +26,8 @@ class Scheduler;
 class Server final : private Waiter {
  public:
   // The references must outlive it. `listeners` is empty on a node without this port. `token_secret`: see credentials.h.
-  Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
-         std::string token_secret, std::string alternate_token_secret);
+  Server(Poller& poller, ClientSockets& sockets, ClientMemory& memory, NodeContext& node,
+         std::vector<Fd> listeners, std::string token_secret, std::string alternate_token_secret);
   ~Server() override;
 
   // Starts accepting connections.
@@ -56,6 +57,7 @@ class Server final : private Waiter {
   void CloseOverdue();
 
   Poller& poller_;
+  ClientSockets& sockets_;
   ClientMemory& memory_;
   NodeContext& node_;
   std::vector<Fd> listeners_;
@@ -69,7 +71,6 @@ class Server final : private Waiter {
   std::multimap<MonoTime, std::uint64_t> deadlines_;
   std::uint64_t evicted_ = 0;
   std::uint64_t refused_ = 0;
-  std::vector<char> buffer_;
   bool is_open_ = false;
 };
 

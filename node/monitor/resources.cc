@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -12,6 +13,7 @@
 #include <ctime>
 #include <fstream>
 #include <set>
+#include <vector>
 
 // Null unless the program is linked with jemalloc.
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
@@ -69,24 +71,58 @@ FileSystemSpace ReadFileSystemSpace(const std::string& directory) {
   return space;
 }
 
+struct ControlGroup {
+  std::string path;
+  bool is_version2 = false;
+};
+
+// The process's groups that may have this controller, and their ancestors.
+std::vector<ControlGroup> ControlGroupsOf(const std::string& controller) {
+  std::vector<ControlGroup> found;
+  std::ifstream groups("/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    const bool is_version2 = line.starts_with("0::");
+    const bool has_controller =
+        line.contains(":" + controller + ":") || line.contains(":" + controller + ",");
+    const std::size_t slash = line.find('/');
+    if (slash == std::string::npos || (!is_version2 && !has_controller)) continue;
+    const std::string root = is_version2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/" + controller;
+    for (std::string path = line.substr(slash);; path.resize(path.rfind('/'))) {
+      found.push_back({root + path, is_version2});
+      if (path.empty()) break;
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 // A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. Ancestors' limits apply too.
 std::uint64_t ReadMemoryLimit() {
   std::uint64_t lowest = ReadMachineMemory();
-  std::ifstream groups("/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    const bool is_version2 = line.starts_with("0::");
-    const std::size_t slash = line.find('/');
-    if (slash == std::string::npos || (!is_version2 && !line.contains(":memory:"))) continue;
-    for (std::string path = line.substr(slash);; path.resize(path.rfind('/'))) {
-      std::ifstream file(is_version2 ? "/sys/fs/cgroup" + path + "/memory.max"
-                                     : "/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes");
-      if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
-      if (path.empty()) break;
-    }
+  for (const ControlGroup& group : ControlGroupsOf("memory")) {
+    std::ifstream file(group.path + (group.is_version2 ? "/memory.max" : "/memory.limit_in_bytes"));
+    if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
   }
   return lowest;
+}
+
+std::uint64_t ReadCoreLimit() {
+  cpu_set_t allowed;
+  std::int64_t lowest =
+      sched_getaffinity(0, sizeof(allowed), &allowed) == 0 ? CPU_COUNT(&allowed) : CPU_SETSIZE;
+  for (const ControlGroup& group : ControlGroupsOf("cpu")) {
+    std::int64_t quota = 0;  // without a limit, the file has "max" or -1
+    std::int64_t period = 0;
+    if (group.is_version2) {
+      std::ifstream(group.path + "/cpu.max") >> quota >> period;
+    } else {
+      std::ifstream(group.path + "/cpu.cfs_quota_us") >> quota;
+      std::ifstream(group.path + "/cpu.cfs_period_us") >> period;
+    }
+    if (quota > 0 && period > 0) lowest = std::min(lowest, quota / period);
+  }
+  return static_cast<std::uint64_t>(lowest);
 }
 
 ResourceUsage::Figure ReadResidentBytes() {

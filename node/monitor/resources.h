@@ -58,5 +58,7 @@ ResourceUsage::Figure ReadAllocatedBytes();
 std::uint64_t ReadMachineMemory();
 // As `ResourceUsage::memory_limit`.
 std::uint64_t ReadMemoryLimit();
+// The whole cores that the process may use, by its CPU affinity and its control groups' quotas.
+std::uint64_t ReadCoreLimit();
 
 }  // namespace quorate

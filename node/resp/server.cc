@@ -77,18 +77,14 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   Connection(RespServer& server, Fd fd, RespPort port)
       : Holder(server.memory_),
         server_(server),
-        stream_(std::move(fd),
-                server.tls_ ? std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled) : nullptr),
-        replies_(stream_),
-        session_(server.node_, server.sessions_, PeerOf(stream_.fd()), replies_.out(), port) {
-    server_.poller_.Add(stream_.fd().get(), *this, wants_);
-  }
+        socket_(server.sockets_.Open(Stream(std::move(fd), TlsOf(server)), kReadBytes, *this)),
+        replies_(*socket_),
+        session_(server.node_, server.sessions_, PeerOf(socket_->fd()), replies_.out(), port) {}
   ~Connection() override { CloseSocket(); }
 
   void CloseSocket() {
-    if (!stream_.fd().is_open()) return;
-    server_.poller_.Remove(stream_.fd().get(), *this);
-    stream_.Close();
+    if (is_closed()) return;
+    socket_->Close();
     replies_.Clear();
     session_.End();
   }
@@ -96,12 +92,12 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   void OnReady(Readiness ready) override {
     if (is_lingering_) return Discard();
     if (ready.to_read) {
-      const std::optional<std::string_view> got = stream_.Read(server_.room_);
+      const std::optional<std::string_view> got = socket_->Read();
       // Nothing is asked of the socket after its end: it speaks again only when both ways are over.
       if (!got && std::exchange(is_drained_, true)) return server_.Close(*this);
       if (got) server_.sessions_.stats.input_bytes += got->size();
       if (got && !got->empty()) session_.Receive(*got);
-      is_drained_ |= stream_.has_ended();
+      is_drained_ |= socket_->has_ended();
     }
     if ((ready.to_end || is_drained_) && !std::exchange(is_half_closed_, true))
       server_.node_.service.LimitWaits(session_.id(), kWaitOfHalfClosed, server_.now_.mono);
@@ -120,24 +116,25 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
     if (has_more) server_.Revisit(session_.id(), Duration());
     const bool is_answered = is_drained_ && !has_more && !session_.is_owed_a_reply();
     if (replies_.unsent_bytes() == 0 && (is_answered || session_.has_ended()))
-      stream_.SendCloseNotify();
+      socket_->SendCloseNotify();
     if (replies_.unsent_bytes() == 0) {
       if (is_answered) return false;
-      if (session_.has_ended())
-        return (session_.is_cut_short() || HasBytesUnderWay(stream_.fd())) && Linger();
+      if (session_.has_ended()) {
+        return (session_.is_cut_short() || socket_->unread_bytes() > 0 ||
+                HasBytesUnderWay(socket_->fd())) &&
+               Linger();
+      }
     }
-    const Readiness wants{
-        .to_read = PlanReading(), .to_write = stream_.is_blocked(), .to_end = !is_half_closed_};
-    if (wants != wants_) {
-      wants_ = wants;
-      server_.poller_.Change(stream_.fd().get(), *this, wants_);
-    }
+    socket_->Want(
+        {.to_read = PlanReading(), .to_write = socket_->is_blocked(), .to_end = !is_half_closed_});
     return true;
   }
 
   Session& session() { return session_; }
-  bool is_closed() const { return !stream_.fd().is_open(); }
-  std::size_t held_bytes() const { return session_.held_bytes() + replies_.unsent_bytes(); }
+  bool is_closed() const { return !socket_->is_open(); }
+  std::size_t held_bytes() const {
+    return session_.held_bytes() + socket_->unread_bytes() + replies_.unsent_bytes();
+  }
   ClientMemory::Client Describe() const override {
     return {session_.address(), "send smaller requests, use fewer connections",
             session_.id().value()};
@@ -158,6 +155,10 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   bool is_touched = false;
 
  private:
+  static std::unique_ptr<Tls> TlsOf(const RespServer& server) {
+    return server.tls_ ? std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled) : nullptr;
+  }
+
   bool Send() {
     server_.sessions_.stats.output_bytes += replies_.out().size();
     if (!replies_.Send(server_.now_.mono)) return false;
@@ -180,7 +181,7 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
     if (session_.has_reply_space() || is_half_closed_) return false;
     if (session_.waiting_bytes() < ReadAhead()) return true;
     if (starved_since_ == kNever && !server_.memory_.has_spare() &&
-        WaitFor(stream_.fd(), Direction::kRead, 0))
+        (socket_->unread_bytes() > 0 || WaitFor(socket_->fd(), Direction::kRead, 0)))
       starved_since_ = server_.now_.mono;
     const auto clients = static_cast<std::int64_t>(server_.connections_.size());
     server_.Revisit(session_.id(), kStallPoll + kStallPollPerClient * clients);
@@ -190,23 +191,21 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   // Closing while the client is sending would reset the connection and discard its replies, so it gets time to close first.
   bool Linger() {
     if (std::exchange(is_lingering_, true)) return true;
-    EndSending(stream_.fd());
+    socket_->EndSending();
     server_.lingering_.push_back({server_.now_.mono + kLingers, session_.id()});
-    wants_ = {.to_read = true};
-    server_.poller_.Change(stream_.fd().get(), *this, wants_);
+    socket_->Want({.to_read = true});
     return true;
   }
   void Discard() {
-    const std::optional<std::string_view> got = stream_.Read(server_.room_);
+    const std::optional<std::string_view> got = socket_->Read();
     if (got) discarded_ += got->size();
     if (!got || discarded_ > kMostDiscarded) server_.Close(*this);
   }
 
   RespServer& server_;
-  Stream stream_;
+  const std::unique_ptr<ClientSocket> socket_;
   ReplySender replies_;
   Session session_;
-  Readiness wants_{.to_read = true, .to_end = true};
   bool is_drained_ = false;  // all that the client will ever send was read
   bool is_half_closed_ = false;
   bool is_lingering_ = false;
@@ -214,16 +213,16 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   MonoTime starved_since_ = kNever;  // since when its input waits for client memory
 };
 
-RespServer::RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-                       std::vector<RespListener> listeners)
+RespServer::RespServer(Poller& poller, ClientSockets& sockets, ClientMemory& memory,
+                       NodeContext& node, Counters& counters, std::vector<RespListener> listeners)
     : poller_(poller),
+      sockets_(sockets),
       memory_(memory),
       node_(node),
       settings_(node.settings),
       now_(node.now),
       counters_(counters),
-      sessions_{ScanCursors(node.settings.node, node.now.wall)},
-      room_(kReadBytes) {
+      sessions_{ScanCursors(node.settings.node, node.now.wall)} {
   for (RespListener& listener : listeners)
     acceptors_.push_back(std::make_unique<Acceptor>(*this, std::move(listener)));
 }

@@ -21,6 +21,7 @@
 #include "net/resp/session.h"
 #include "net/transport/tcp.h"
 #include "node/client_memory.h"
+#include "node/io/client_sockets.h"
 #include "node/metrics.h"
 #include "node/poller.h"
 #include "node/settings.h"
@@ -38,8 +39,8 @@ absl::StatusOr<std::vector<RespListener>> ListenForResp(const Settings& settings
 class RespServer final {
  public:
   // The references must outlive the server.
-  RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-             std::vector<RespListener> listeners);
+  RespServer(Poller& poller, ClientSockets& sockets, ClientMemory& memory, NodeContext& node,
+             Counters& counters, std::vector<RespListener> listeners);
   ~RespServer();
 
   // Starts accepting connections.
@@ -82,6 +83,7 @@ class RespServer final {
   void Close(Connection& connection);
 
   Poller& poller_;
+  ClientSockets& sockets_;
   ClientMemory& memory_;
   NodeContext& node_;
   const ProtocolSettings& settings_;
@@ -98,7 +100,6 @@ class RespServer final {
   std::deque<Deadline> lingering_;                   // have to close their side by then
   std::set<ClientId> revisits_;
   MonoTime revisit_at_ = kNever;
-  std::vector<char> room_;
   bool is_open_ = false;
 };
 

@@ -73,7 +73,7 @@ DIRECTORY_LAYERS = {
 }
 
 # What speaks a protocol of clients, and its interface to the engine. Not even through other headers may it see the internals.
-PROTOCOLS = ['engine/api/*', 'storage/backup/*', 'node/grpc/*', 'node/http/*', 'node/resp/*',
+PROTOCOLS = ['engine/api/*', 'storage/backup/*', 'node/grpc/*', 'node/http/*', 'node/io/*', 'node/resp/*',
              *(f'net/{name}/*' for name in DIRECTORY_LAYERS['net'] if name != 'peer')]
 ENGINE_INTERNALS = ['engine/host.h', 'engine/host/*', 'engine/replica*', 'engine/service/*', 'engine/request/*', 'engine/health/*', 'engine/raft/raft.h',
                     'engine/eventual/era.h', 'engine/eventual/era_context.h', 'engine/kv/state_machine.h', 'engine/catalogue.h', 'engine/input.h', 'engine/effect.h']

@@ -104,7 +104,8 @@ python_tests = {
 isolated = find_program('isolated.sh')
 real_nodes = {
   'depends': quorate_node,
-  'env': get_option('b_sanitize') == 'none' ? {} : {'SANITIZED_NODES': '1'},
+  # So that the gate runs the client ports with I/O threads too, however few cores it has.
+  'env': get_option('b_sanitize') == 'none' ? {} : {'SANITIZED_NODES': '1', 'QUORATE_IO_THREADS': '2'},
   'is_parallel': run_command(isolated, '--available', check: false).returncode() == 0,
   'suite': 'node',
   'timeout': 400,
@@ -116,7 +117,10 @@ members_of_suites = {
     'grpc_access_test', 'grpc_native_test', 'grpc_transport_test', 'pipeline_test', 'protocols_test', 'requests_test',
     'client_tls_test', 'scripts_cluster_test', 'wait_test', 'watch_test',
   ],
-  'tsan': ['backup_test', 'cold_reads_test', 'grpc_access_test', 'hung_disk_test', 'names_test', 'protocols_test', 'scripts_cluster_test', 'scrub_test'],
+  'tsan': [
+    'backup_test', 'client_tls_test', 'cold_reads_test', 'grpc_access_test', 'grpc_transport_test', 'hung_disk_test', 'names_test',
+    'pipeline_test', 'protocols_test', 'scripts_cluster_test', 'scrub_test',
+  ],
 }
 # These mostly repeat what the simulator checks, or move much data. The gate runs the named cases, and the full tier all of them.
 one_case = {

@@ -65,6 +65,14 @@ TEST(Settings, AnAutomaticCacheLeavesRoomForTheOtherLimits) {
     EXPECT_EQ(AutomaticCacheMb(std::uint64_t{memory_mb} << 20), cache_mb) << memory_mb;
 }
 
+TEST(Settings, IoThreadsBeginAtFourCores) {
+  for (const auto& [cores, threads] : {std::pair(0U, 0U), {3, 0}, {4, 1}, {8, 2}, {128, 4}})
+    EXPECT_EQ(AutomaticIoThreads(cores), threads) << cores;
+  EXPECT_EQ(ReadSettings(kLeast, {})->io_threads, AutomaticIoThreads(ReadCoreLimit()));
+  EXPECT_EQ(ReadSettings(And({"--io-threads", "3"}), {})->io_threads, 3U);
+  EXPECT_EQ(ErrorOf(And({"--io-threads", "65"})), "io_threads: expected a number from 0 to 64");
+}
+
 TEST(Settings, TheCacheIsAutomaticByDefault) {
   const std::uint64_t automatic_mb = AutomaticCacheMb(ReadMemoryLimit());
   EXPECT_EQ(ReadSettings(kLeast, {})->cache_mb, automatic_mb);

@@ -1,0 +1,115 @@
+#include "node/io/socket_pump.h"
+
+#include <algorithm>
+#include <optional>
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kUncountedBytes = std::size_t{64} << 10;
+constexpr std::size_t kMaxCopiedBytes = std::size_t{4} << 10;
+
+}  // namespace
+
+// A connection that ends must know that the kernel has its last reply, so from then on every byte counts, and so does the alert.
+std::size_t SocketMailbox::Backlog() const {
+  const std::size_t bytes = outgoing.size() + unsent_bytes;
+  if (orders.sends_close_notify) return bytes + (has_sent_close_notify ? 0 : 1);
+  return is_blocked || bytes > kUncountedBytes ? bytes : 0;
+}
+
+void MoveBytes(std::string& from, std::string& to) {
+  if (from.capacity() <= kMaxCopiedBytes) {
+    to += from;
+    return from.clear();
+  }
+  std::string taken = std::exchange(from, std::string());
+  if (to.empty()) {
+    to.swap(taken);
+  } else {
+    to += taken;
+  }
+}
+
+void SocketPump::OnReady(Readiness ready) {
+  if (!stream_.fd().is_open()) return;
+  const std::shared_ptr<SocketPump> alive = shared_from_this();
+  std::unique_lock lock(mailbox_.mutex);
+  MoveBytes(mailbox_.outgoing, stream_.out());
+  mailbox_.unsent_bytes = stream_.queued();
+  const SocketOrders orders = mailbox_.orders;
+  const std::size_t room = read_bytes_ - std::min(read_bytes_, mailbox_.incoming.size());
+  lock.unlock();
+  if (orders.closes) {
+    Unwatch();
+    stream_.Flush();
+    return stream_.Close();
+  }
+  ends_.has_peer_ended |= ready.to_end;
+  // The poller reports a connection that is over in both directions whatever it was asked for.
+  ends_.is_broken |= ready.to_read && !watched_.to_read;
+  const bool reads = ready.to_read && orders.reads && room > 0 && !ends_.is_broken;
+  const std::string_view received = reads ? Receive(room) : std::string_view();
+  Send(orders);
+  const Readiness wants = Report(received);
+  if (ends_.is_broken) return Unwatch();
+  Watch(wants);
+}
+
+std::string_view SocketPump::Receive(std::size_t max_bytes) {
+  const std::optional<std::string_view> got =
+      stream_.Read(std::span(thread_.room).first(max_bytes));
+  ends_.has_close_notify = stream_.has_ended();
+  ends_.is_read_over = !got || stream_.has_ended();
+  return got.value_or(std::string_view());
+}
+
+void SocketPump::Send(const SocketOrders& orders) {
+  if (ends_.is_broken) return;
+  if (stream_.queued() > 0 && !stream_.Flush()) {
+    ends_.is_broken = true;
+    return;
+  }
+  if (stream_.queued() > 0) return;
+  if (orders.sends_close_notify && !std::exchange(has_sent_close_notify_, true))
+    stream_.SendCloseNotify();
+  if (orders.ends_sending && stream_.queued() == 0 && !std::exchange(has_ended_sending_, true))
+    EndSending(stream_.fd());
+}
+
+Readiness SocketPump::Report(std::string_view received) {
+  const bool is_first = !received.empty() && !std::exchange(has_received_, true);
+  std::string peer_name = is_first ? stream_.PeerCommonName() : std::string();
+  const std::lock_guard lock(mailbox_.mutex);
+  if (is_first) mailbox_.peer_name = std::move(peer_name);
+  mailbox_.incoming += received;
+  mailbox_.unsent_bytes = stream_.queued();
+  mailbox_.is_blocked = stream_.is_blocked();
+  mailbox_.has_sent_close_notify = has_sent_close_notify_;
+  mailbox_.is_reading =
+      mailbox_.orders.reads && !ends_.is_read_over && mailbox_.incoming.size() < read_bytes_;
+  const bool has_news = std::exchange(mailbox_.ends, ends_) != ends_ || !received.empty() ||
+                        mailbox_.Backlog() != mailbox_.known_backlog;
+  if (has_news && !std::exchange(mailbox_.is_reported, true))
+    thread_.reported.push_back(shared_from_this());
+  return {.to_read = mailbox_.is_reading,
+          .to_write = mailbox_.is_blocked,
+          .to_end = !ends_.has_peer_ended};
+}
+
+void SocketPump::Watch(Readiness wants) {
+  if (self_ == nullptr) {
+    self_ = shared_from_this();
+    thread_.poller.Add(stream_.fd().get(), *this, wants);
+  } else if (wants != watched_) {
+    thread_.poller.Change(stream_.fd().get(), *this, wants);
+  }
+  watched_ = wants;
+}
+
+void SocketPump::Unwatch() {
+  if (self_ != nullptr) thread_.poller.Remove(stream_.fd().get(), *this);
+  self_.reset();
+}
+
+}  // namespace quorate
