@@ -135,7 +135,11 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   // Before any thread: each would take the signals.
   absl::StatusOr<Poller> poller = Poller::Make({SIGHUP});
   if (!poller.ok()) return poller.status();
-  absl::StatusOr<std::vector<Poller>> io_pollers = ClientSockets::MakePollers(settings.io_threads);
+  // With a low limit of open files, the threads must not take the clients' descriptors.
+  constexpr std::size_t kLeastClientsPerThread = 64;
+  const std::size_t io_threads = std::min<std::size_t>(
+      settings.io_threads, BudgetDescriptors().clients / kLeastClientsPerThread);
+  absl::StatusOr<std::vector<Poller>> io_pollers = ClientSockets::MakePollers(io_threads);
   if (!io_pollers.ok()) return io_pollers.status();
   absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
@@ -153,7 +157,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!stores.ok()) return stores.status();
   Settings effective = settings;
   const std::size_t extra_descriptors = (settings.sentinel_listen.empty() ? 0 : clients->size()) +
-                                        settings.io_threads * ClientSockets::kDescriptorsPerThread;
+                                        io_threads * ClientSockets::kDescriptorsPerThread;
   effective.max_clients = FitMaxClients(settings.max_clients, extra_descriptors, journal);
   effective.engine.kv.version1_sizes = stores->version1_sizes;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc),

@@ -47,6 +47,8 @@ class ThreadedSockets::Socket final : public ClientSocket {
   std::string& out() override { return out_; }
   bool Flush() override {
     if (!out_.empty()) Order([this] { MoveBytes(out_, mailbox_.outgoing); });
+    // The kernel takes bytes long before it reports room, and only that shows that a slow client is reading.
+    if (backlog_ > 0) WakeThread();
     return !ends_.is_broken;
   }
   std::size_t queued() const override { return out_.size() + backlog_; }

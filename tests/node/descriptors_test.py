@@ -60,9 +60,11 @@ class DescriptorsTest(unittest.TestCase):
         self.cluster.stop(1)
 
     def test_idle_connections_at_1024(self):
-        self.check_idle_connections(1024, 624)
+        self.cluster.settings['io_threads'] = 2  # each takes four descriptors
+        self.check_idle_connections(1024, 616)
 
     def test_idle_connections_at_the_lowest_limit(self):
+        self.cluster.settings['io_threads'] = 2  # too many for this limit, so none is started
         self.check_idle_connections(128, 8)
 
     def test_a_limit_without_room_for_clients_is_refused(self):
