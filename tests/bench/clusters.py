@@ -25,8 +25,7 @@ VALUE_BYTES = 256
 RANDOM_PERCENT = 50  # of each value: it compresses to about half
 ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
 GRPC_PORTS_AHEAD = 300
-LARGE_CACHE_MB = 1152  # holds the large set, in about the memory that Redis needs for it
-# The settings of `quorate dev`, which a scaled-down run shrinks together with the data.
+# Quorate's defaults with 2 GiB of memory, which a scaled-down run shrinks together with the data.
 SCALED_SETTINGS = {'cache_mb': 256, 'map_buffer_mb': 64, 'log_budget_mb': 512}
 RETAINED_REVISIONS = 1_000_000
 RETAINED_BYTES = 256 << 20
@@ -235,7 +234,7 @@ class Cluster(contextlib.ExitStack):
 
 
 class Quorate(Cluster):
-    settings = {}
+    settings: dict[str, Any] = {'cache_mb': 'auto'}  # a node's default, which `quorate dev` would lower
 
     def start(self):
         self.dev('up', '--port', self.given.port, '--program', self.program())
@@ -249,7 +248,7 @@ class Quorate(Cluster):
     def dev(self, *words, **how):
         chosen = self.settings
         if self.shape.scales_memory and self.shape.scale != 1:
-            chosen = {name: max(1, round(value * self.shape.scale)) for name, value in (SCALED_SETTINGS | chosen).items()}
+            chosen = {name: max(1, round(value * self.shape.scale)) for name, value in SCALED_SETTINGS.items()}
         settings = {f'QUORATE_{name.upper()}': str(value) for name, value in chosen.items()}
         return self.quorate('dev', *words, '--dir', self.folder / 'cluster', env=os.environ | settings, **how)
 
@@ -296,12 +295,10 @@ class Quorate(Cluster):
 
 
 class ReleasedQuorate(Quorate):
+    settings = {}
+
     def program(self):
         return self.given.released_node
-
-
-class LargeCacheQuorate(Quorate):
-    settings = {'cache_mb': LARGE_CACHE_MB}
 
 
 class GrpcQuorate(Quorate):

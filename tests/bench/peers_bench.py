@@ -20,12 +20,11 @@ import peers_loads
 import peers_measure
 import peers_report
 import seeds_bench
-from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED, RELEASED_OVER_GRPC, SIMULATOR, UNCACHED, Load
+from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS, RELEASED, RELEASED_OVER_GRPC, SIMULATOR, UNCACHED, Load
 from peers_results import Results
 
 KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, OVER_GRPC: clusters.GrpcQuorate,
-         RELEASED_OVER_GRPC: clusters.ReleasedGrpcQuorate, LARGE_CACHE: clusters.LargeCacheQuorate, ETCD: clusters.Etcd,
-         REDIS: clusters.Redis}
+         RELEASED_OVER_GRPC: clusters.ReleasedGrpcQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
 SHAPES = {'small': clusters.Shape(), 'large': clusters.Shape(scales_memory=True),
           UNCACHED: clusters.Shape(scale=0.1, scales_memory=True),
           peers_loads.LONG_VALUES: clusters.Shape(value_bytes=4096, scales_memory=True),

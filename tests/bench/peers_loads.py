@@ -5,11 +5,10 @@ QUORATE = 'Quorate'
 RELEASED = 'Quorate, released'
 OVER_GRPC = 'Quorate over gRPC'
 RELEASED_OVER_GRPC = 'Quorate over gRPC, released'
-LARGE_CACHE = 'Quorate with a large cache'
 ETCD = 'etcd'
 REDIS = 'Redis'
 SIMULATOR = 'Simulator'
-SYSTEM_NAMES = {'resp': QUORATE, 'grpc': OVER_GRPC, 'large-cache': LARGE_CACHE, 'etcd': ETCD, 'redis': REDIS, 'sim': SIMULATOR}
+SYSTEM_NAMES = {'resp': QUORATE, 'grpc': OVER_GRPC, 'etcd': ETCD, 'redis': REDIS, 'sim': SIMULATOR}
 RELEASE_OF = {QUORATE: RELEASED, OVER_GRPC: RELEASED_OVER_GRPC}
 WITH_RETENTION = (OVER_GRPC, RELEASED_OVER_GRPC)
 # The data sets besides 'small' and 'large'.
@@ -144,10 +143,11 @@ GROUPS = [
     [also(large(PUT, 3), OVER_GRPC), spread(large(PUT, 0.125))],
     [YCSB_A, spread(YCSB_A)],
     [YCSB_B, spread(YCSB_B), dataclasses.replace(YCSB_B, name='ycsb-b-uniform', distribution='uniform')],
-    [PIPELINED_GET, also(large(PIPELINED_GET), LARGE_CACHE)],
+    [PIPELINED_GET, large(PIPELINED_GET)],
     [STALE_GET, large(STALE_GET)],
     [SUSTAINED_PUT, large(SUSTAINED_PUT, 1), COLD_PUT],
-    [also(large(EVENTUAL_PUT, 1.5), LARGE_CACHE)],
+    [large(EVENTUAL_GET)],
+    [large(EVENTUAL_PUT, 1.5)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
 # These are not part of `all`. `tools/dev bench NAME` runs one.
