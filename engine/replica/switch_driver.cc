@@ -18,6 +18,7 @@ namespace {
 constexpr unsigned kRoundTrips = 3;
 // Of the slowest member, between the fence and the leader's decision, while clients write.
 constexpr std::int64_t kSyncsWhileFenced = 10;
+constexpr std::int64_t kSyncsWhileFencedIfIdle = 3;
 
 struct SwitchPlan {
   SwitchStep step;
@@ -100,9 +101,15 @@ void TransferToParticipant(ReplicaContext& context, Raft& raft) {
   }
 }
 
-// The participants whose disks would make the fenced phase time out. An idle member reports no sync time, and needs few syncs.
-NodeSet TooSlowToDrain(const ReplicaView& view, const Raft& raft, Duration own_sync_time) {
-  const Duration limit = view.options.era.fenced_most / kSyncsWhileFenced;
+// The participants whose disks would make the fenced phase time out.
+NodeSet TooSlowToDrain(const ReplicaView& view, Now now, const Raft& raft, const Era& era,
+                       Duration own_sync_time) {
+  const Duration timeout = view.options.era.fenced_most;
+  const WallTime date = view.clock.DateAt(now);
+  const bool is_written = std::ranges::any_of(era.logs().all(), [&](const auto& one) {
+    return date.ns - DateOf(one.second.last().stamp).ns < timeout.ns;
+  });
+  const Duration limit = timeout / (is_written ? kSyncsWhileFenced : kSyncsWhileFencedIfIdle);
   NodeSet slow;
   if (own_sync_time > limit) Insert(slow, view.self());
   for (const PeerLink& link : view.peers.links()) {
@@ -133,7 +140,7 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options.heartbeat * 3));
     AddCatchUpBlockers(view, now, mode, era, next);
     AddSwitchTime(view, now, next);
-    next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, raft, own_sync_time));
+    next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, now, raft, era, own_sync_time));
     return next;
   }
   next.step.kind = StepKind::kComplete;

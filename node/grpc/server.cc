@@ -114,7 +114,7 @@ class Server::Connection final : public Waiter,
   // Updates its share of the memory. May close any connection.
   void Weigh() {
     if (is_closed()) return;
-    Hold(socket_->queued() + socket_->unread_bytes() +
+    Hold(socket_->queued() - socket_->transit_bytes() + socket_->unread_bytes() +
          (protocol_ == nullptr ? 0 : protocol_->held_bytes()));
   }
   ClientMemory::Client Describe() const override {

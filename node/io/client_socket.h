@@ -44,6 +44,8 @@ class ClientSocket {
   // The bytes that wait for room. While it is 0, more may be flushed.
   virtual std::size_t queued() const = 0;
   virtual bool is_blocked() const = 0;
+  // Those of the queued bytes that only wait for the I/O thread. They are limited for all clients together, and are not this client's fault.
+  virtual std::size_t transit_bytes() const = 0;
   // Ends the output, with TLS by an alert. Once `queued` is 0 again, the kernel has everything. Requires: it is 0 now.
   virtual void SendCloseNotify() = 0;
   // After `SendCloseNotify`: the client reads the end of the stream, and can still send.

@@ -34,6 +34,7 @@ class LoopSocket final : public ClientSocket {
   bool Flush() override { return stream_.Flush(); }
   std::size_t queued() const override { return stream_.queued(); }
   bool is_blocked() const override { return stream_.is_blocked(); }
+  std::size_t transit_bytes() const override { return 0; }
   void SendCloseNotify() override { stream_.SendCloseNotify(); }
   void EndSending() override { quorate::EndSending(stream_.fd()); }
   void Close() override {

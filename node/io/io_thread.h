@@ -24,6 +24,9 @@ class IoThread {
   IoThread(const IoThread&) = delete;
   IoThread& operator=(const IoThread&) = delete;
 
+  TransitBytes& input() { return shared_.input; }
+  TransitBytes& output() { return shared_.output; }
+
   // It does nothing until it is posted.
   std::shared_ptr<SocketPump> NewPump(Stream stream, std::size_t read_bytes);
   // These have new orders. Empties the list.

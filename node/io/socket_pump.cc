@@ -7,6 +7,7 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kUncountedBytes = std::size_t{64} << 10;
+constexpr std::size_t kScarceReadBytes = std::size_t{4} << 10;
 constexpr std::size_t kMaxCopiedBytes = std::size_t{4} << 10;
 
 }  // namespace
@@ -35,25 +36,35 @@ void SocketPump::OnReady(Readiness ready) {
   if (!stream_.fd().is_open()) return;
   const std::shared_ptr<SocketPump> alive = shared_from_this();
   std::unique_lock lock(mailbox_.mutex);
+  const std::size_t taken = mailbox_.outgoing.size();
   MoveBytes(mailbox_.outgoing, stream_.out());
   mailbox_.unsent_bytes = stream_.queued();
   const SocketOrders orders = mailbox_.orders;
-  const std::size_t room = read_bytes_ - std::min(read_bytes_, mailbox_.incoming.size());
+  const std::size_t incoming = mailbox_.incoming.size();
   lock.unlock();
+  thread_.output.Remove(taken);
   if (orders.closes) {
+    thread_.input.Remove(incoming);
     Unwatch();
     stream_.Flush();
     return stream_.Close();
   }
   ends_.has_peer_ended |= ready.to_end;
-  // The poller reports a connection that is over in both directions whatever it was asked for.
-  ends_.is_broken |= ready.to_read && !watched_.to_read;
-  const bool reads = ready.to_read && orders.reads && room > 0 && !ends_.is_broken;
-  const std::string_view received = reads ? Receive(room) : std::string_view();
+  // The poller reports a connection that has ended in both directions whatever it was asked for. If this side has ended in
+  // order, the input must still be read: closing before that would reset the connection, and discard the last replies.
+  const bool has_ended = ready.to_read && !watched_.to_read;
+  ends_.is_broken |= has_ended && !has_ended_sending_;
+  const std::size_t limit = MaxIncoming();
+  const bool reads = ready.to_read && orders.reads && incoming < limit && !ends_.is_broken;
+  const std::string_view received = reads ? Receive(limit - incoming) : std::string_view();
   Send(orders);
   const Readiness wants = Report(received);
-  if (ends_.is_broken) return Unwatch();
+  if (ends_.is_broken || (has_ended && !wants.to_read)) return Unwatch();
   Watch(wants);
+}
+
+std::size_t SocketPump::MaxIncoming() {
+  return thread_.input.IsOverLimit() ? std::min(read_bytes_, kScarceReadBytes) : read_bytes_;
 }
 
 std::string_view SocketPump::Receive(std::size_t max_bytes) {
@@ -83,12 +94,14 @@ Readiness SocketPump::Report(std::string_view received) {
   const std::lock_guard lock(mailbox_.mutex);
   if (is_first) mailbox_.peer_name = std::move(peer_name);
   mailbox_.incoming += received;
+  thread_.input.Add(received.size());
   mailbox_.unsent_bytes = stream_.queued();
-  mailbox_.is_blocked = stream_.is_blocked();
+  const bool was_blocked = std::exchange(mailbox_.is_blocked, stream_.is_blocked());
   mailbox_.has_sent_close_notify = has_sent_close_notify_;
   mailbox_.is_reading =
-      mailbox_.orders.reads && !ends_.is_read_over && mailbox_.incoming.size() < read_bytes_;
+      mailbox_.orders.reads && !ends_.is_read_over && mailbox_.incoming.size() < MaxIncoming();
   const bool has_news = std::exchange(mailbox_.ends, ends_) != ends_ || !received.empty() ||
+                        mailbox_.is_blocked != was_blocked ||
                         mailbox_.Backlog() != mailbox_.known_backlog;
   if (has_news && !std::exchange(mailbox_.is_reported, true))
     thread_.reported.push_back(shared_from_this());

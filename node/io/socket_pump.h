@@ -2,7 +2,8 @@
 //
 // Model: the event loop writes orders into the mailbox, and the thread writes reports. Each side is woken only if the
 //   other has left it something to do, so a reply that the kernel takes at once costs the loop no further iteration.
-// Limits: it reads no more while the mailbox holds `read_bytes`. Up to 64 KiB on their way to a socket that has room count as sent.
+// Limits: it reads no more while the mailbox holds `read_bytes`, or 4 KiB if the thread's mailboxes together are over their
+//   limit. Up to 64 KiB on their way to a socket that has room count as sent.
 // Threads: `mailbox` under its mutex, and `fd` until the order to close, from both. All else belongs to the I/O thread.
 #pragma once
 #include <cstddef>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "net/transport/tcp.h"
+#include "node/io/transit_bytes.h"
 #include "node/poller.h"
 
 namespace quorate {
@@ -64,6 +66,8 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
     Poller poller;
     std::vector<char> room;
     std::vector<std::shared_ptr<SocketPump>> reported;  // to be passed to the loop
+    TransitBytes input = {};                            // in all mailboxes
+    TransitBytes output = {};
   };
 
   // `thread` must outlive the order to close.
@@ -77,6 +81,7 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
   void OnReady(Readiness ready) override;
 
  private:
+  std::size_t MaxIncoming();
   // Returns what it has read.
   std::string_view Receive(std::size_t max_bytes);
   void Send(const SocketOrders& orders);

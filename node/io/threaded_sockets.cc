@@ -46,13 +46,18 @@ class ThreadedSockets::Socket final : public ClientSocket {
 
   std::string& out() override { return out_; }
   bool Flush() override {
-    if (!out_.empty()) Order([this] { MoveBytes(out_, mailbox_.outgoing); });
+    if (!out_.empty()) {
+      sockets_.thread_.output().Add(out_.size());
+      Order([this] { MoveBytes(out_, mailbox_.outgoing); });
+      sockets_.LimitOutput();
+    }
     // The kernel takes bytes long before it reports room, and only that shows that a slow client is reading.
     if (backlog_ > 0) WakeThread();
     return !ends_.is_broken;
   }
   std::size_t queued() const override { return out_.size() + backlog_; }
   bool is_blocked() const override { return backlog_ > 0; }
+  std::size_t transit_bytes() const override { return is_full_ ? 0 : backlog_; }
   void SendCloseNotify() override {
     if (!std::exchange(is_ending_, true))
       Order([this] { mailbox_.orders.sends_close_notify = true; });
@@ -89,7 +94,9 @@ class ThreadedSockets::Socket final : public ClientSocket {
  private:
   void TakeReports() {
     const std::lock_guard lock(mailbox_.mutex);
+    sockets_.thread_.input().Remove(mailbox_.incoming.size());
     MoveBytes(mailbox_.incoming, input_);
+    is_full_ = mailbox_.is_blocked;
     ends_ = mailbox_.ends;
     backlog_ = mailbox_.known_backlog = mailbox_.Backlog();
     mailbox_.is_reported = false;
@@ -123,6 +130,7 @@ class ThreadedSockets::Socket final : public ClientSocket {
   SocketEnds ends_;
   std::size_t backlog_ = 0;
   std::size_t dispatched_in_ = 0;  // the iteration
+  bool is_full_ = false;           // the kernel has no room for the backlog
   bool has_ended_ = false;
   bool is_ending_ = false;
   bool is_open_ = true;
@@ -136,6 +144,13 @@ std::unique_ptr<ClientSocket> ThreadedSockets::Open(Stream stream, std::size_t r
 ThreadedSockets::Socket* ThreadedSockets::Find(const std::shared_ptr<SocketPump>& pump) const {
   const auto found = open_.find(pump.get());
   return found == open_.end() ? nullptr : found->second;
+}
+
+// The thread never blocks, so this takes no longer than if the loop did its work.
+void ThreadedSockets::LimitOutput() {
+  if (!thread_.output().IsOverLimit()) return;
+  thread_.Post(ordered_);
+  thread_.output().WaitUntilWithinLimit();
 }
 
 void ThreadedSockets::Dispatch() {

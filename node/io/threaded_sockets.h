@@ -35,6 +35,8 @@ class ThreadedSockets {
   class Socket;
   // nullptr: it is closed.
   Socket* Find(const std::shared_ptr<SocketPump>& pump) const;
+  // Waits while the thread has too much to send.
+  void LimitOutput();
 
   const int loop_wake_fd_;
   IoThread thread_;

@@ -133,7 +133,8 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   Session& session() { return session_; }
   bool is_closed() const { return !socket_->is_open(); }
   std::size_t held_bytes() const {
-    return session_.held_bytes() + socket_->unread_bytes() + replies_.unsent_bytes();
+    return session_.held_bytes() + socket_->unread_bytes() + replies_.unsent_bytes() -
+           socket_->transit_bytes();
   }
   ClientMemory::Client Describe() const override {
     return {session_.address(), "send smaller requests, use fewer connections",

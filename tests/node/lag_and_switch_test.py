@@ -3,6 +3,7 @@
 
 usage: lag_and_switch_test.py QUORATE QUORATE_NODE HUNG_DISK
 """
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -119,7 +120,7 @@ class ReportsTest(unittest.TestCase):
             return done.returncode == 1 and 'node 3 syncs its disk so slowly' in done.stdout
 
         wait_until(is_predicted, 'the dry run names node 3')
-        self.quorate('ns', 'mode', 'carts', 'strong')
+        self.enterContext(concurrent.futures.ThreadPoolExecutor(1)).submit(self.quorate, 'ns', 'mode', 'carts', 'strong')
 
         def events():
             self.send(1, 'SET', 'key', 'v')
@@ -127,6 +128,13 @@ class ReportsTest(unittest.TestCase):
 
         wait_until(lambda: len(events()) > 1, 'the switch takes its next step')
         self.assertEqual(events(), ['switch.started', 'switch.aborted'])
+
+        def is_possible_while_another_namespace_is_written():
+            with self.cluster.client(1) as client:
+                client.retry('SET', 'key', 'v')
+            return self.quorate('ns', 'mode', 'carts', 'strong', '--check').returncode == 0
+
+        wait_until(is_possible_while_another_namespace_is_written, 'an idle namespace needs fewer syncs')
 
     def test_a_member_returns_after_many_deletes(self):
         self.start()

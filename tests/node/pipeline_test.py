@@ -7,6 +7,7 @@ usage: pipeline_test.py QUORATE_NODE
 import concurrent.futures
 import io
 import pathlib
+import signal
 import socket
 import ssl
 import subprocess
@@ -124,6 +125,22 @@ class PlainTest(Pipelines, unittest.TestCase):
                 if number < 16:
                     time.sleep(0.5)  # longer in all than a client that does not read would last
             sent.result()
+        self.assertEqual(self.evicted(), [])
+
+    def test_a_half_closed_client_with_input_after_quit_gets_every_reply(self):
+        client = self.connect()
+        client.socket.sendall(request('GET', 'large') * 10 + request('QUIT') + request('ECHO', VALUE) * 8)
+        client.socket.shutdown(socket.SHUT_WR)
+        time.sleep(0.5)  # the node has ended its side too, and its kernel holds the replies
+        self.assertTrue([client.read() for _ in range(11)] == [VALUE] * 10 + ['OK'])
+
+    def test_many_clients_that_read_at_once_may_get_more_than_the_limit_in_one_iteration(self):
+        clients = [self.connect() for _ in range(LIMIT_MB * 12)]
+        self.cluster.processes[2].send_signal(signal.SIGSTOP)
+        for client in clients:
+            client.socket.sendall(request('GET', 'large'))
+        self.cluster.processes[2].send_signal(signal.SIGCONT)
+        self.assertTrue(all(client.read() == VALUE for client in clients))
         self.assertEqual(self.evicted(), [])
 
     def test_a_half_closed_client_gets_every_reply(self):
