@@ -105,6 +105,7 @@ std::optional<CacheLoader::Job> CacheLoader::Begin() {
   if (queued_.empty() || begun_ - finished_ == kMaxLoadsInFlight) return std::nullopt;
   Job job = std::move(queued_.front());
   job.first_unsynced_layer = buffer_.FirstUnsyncedLayer();
+  job.max_row_bytes = buffer_.max_prefetch_bytes();
   queued_.pop_front();
   for (const std::string& key : job.keys) queued_bytes_ -= QueuedBytesOf(key);
   for (const ReadAhead::Request& range : job.ranges) queued_bytes_ -= QueuedBytesOf(range);
@@ -127,7 +128,7 @@ void CacheLoader::Read(Job& job) const {
   const std::vector<std::string_view> keys(job.keys.begin(), job.keys.end());
   job.rows.reserve(keys.size());
   buffer_.disk().GetMany(
-      keys, buffer_.max_prefetch_bytes(),
+      keys, job.max_row_bytes,
       [&job](std::string_view key, OptionalBytes value) { job.rows.emplace_back(key, value); });
 }
 

@@ -31,6 +31,7 @@ class CacheLoader final : public RowLoader {
     std::vector<ReadAhead::Request> ranges = {};
     std::size_t expected_rows = 0;
     std::uint32_t first_unsynced_layer = 0;
+    std::size_t max_row_bytes = 0;  // depends on the cache's size, which `Read` must not look at
     std::vector<std::pair<std::string, std::optional<std::string>>> rows = {};
     std::vector<ReadAhead::Page> pages = {};
     std::vector<std::string> slow_scans = {};  // where they began
