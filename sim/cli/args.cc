@@ -5,7 +5,7 @@
 #include <limits>
 #include <string_view>
 
-#include "sim/cli/program_date.h"
+#include "sim/programs/host/program_date.h"
 #include "sim/scenario/nearest.h"
 #include "sim/scenario/text.h"
 

@@ -14,8 +14,8 @@
 #include "absl/status/statusor.h"
 #include "engine/base/arguments.h"
 #include "engine/base/bytes.h"
+#include "sim/programs/scenario/program_script.h"
 #include "sim/scenario/ablation.h"
-#include "sim/scenario/program_script.h"
 
 namespace quorate::sim {
 

@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "sim/cli/args.h"
-#include "sim/cli/program_runs.h"
 #include "sim/cli/summary.h"
+#include "sim/programs/host/program_runs.h"
 
 namespace quorate::sim {
 

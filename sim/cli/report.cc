@@ -7,8 +7,8 @@
 #include "sim/cli/client_report.h"
 #include "sim/cli/injected_faults.h"
 #include "sim/cli/not_reached.h"
+#include "sim/programs/scenario/hazard_kinds.h"
 #include "sim/report/text.h"
-#include "sim/scenario/hazard_kinds.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {

@@ -8,7 +8,7 @@
 #include "absl/strings/match.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
-#include "sim/scenario/program_text.h"
+#include "sim/programs/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/settings.h"

@@ -20,13 +20,13 @@
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
 #include "sim/cli/pool.h"
-#include "sim/cli/program_date.h"
-#include "sim/cli/program_runs.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shrink.h"
 #include "sim/cli/story.h"
 #include "sim/cli/summary.h"
 #include "sim/cli/twins.h"
+#include "sim/programs/host/program_date.h"
+#include "sim/programs/host/program_runs.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {

@@ -48,7 +48,7 @@ struct MarkCount {
   friend bool operator==(const MarkCount&, const MarkCount&) = default;
 };
 
-// One kind of mistake in users' programs (sim/scenario/hazard_kinds.h), with the first run that showed it.
+// One kind of mistake in users' programs (sim/programs/scenario/hazard_kinds.h), with the first run that showed it.
 struct HazardCount {
   std::uint64_t runs = 0;
   std::uint64_t number = 0;

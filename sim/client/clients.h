@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "sim/client/client.h"
-#include "sim/client/programs.h"
+#include "sim/programs/client/programs.h"
 
 namespace quorate::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/machine/program_monitor.h"
+#include "sim/programs/monitor/program_monitor.h"
 
 namespace quorate::sim {
 

@@ -13,7 +13,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/time.h"
-#include "sim/scenario/program_script.h"
+#include "sim/programs/scenario/program_script.h"
 #include "sim/shared/budget.h"
 
 namespace quorate::sim {

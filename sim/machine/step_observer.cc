@@ -16,8 +16,8 @@
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/late_observer.h"
-#include "sim/machine/program_monitor.h"
 #include "sim/machine/tell_step.h"
+#include "sim/programs/monitor/program_monitor.h"
 #include "storage/rows.h"
 
 namespace quorate::sim {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "sim/check/violation.h"
+#include "sim/programs/report/program_story.h"
 #include "sim/report/likelihood.h"
-#include "sim/report/program_story.h"
 #include "sim/report/slice.h"
 #include "sim/report/timeline.h"
 

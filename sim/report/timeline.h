@@ -75,7 +75,7 @@ struct ClientSpan {
   std::uint64_t end_event = 0;
 };
 
-// Of a run with users' programs (sim/machine/key_history.h).
+// Of a run with users' programs (sim/programs/monitor/key_history.h).
 struct KeyValue {
   std::int64_t at_ns = 0;
   std::int64_t expires_ns = 0;  // 0: never

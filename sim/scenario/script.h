@@ -21,7 +21,7 @@
 #include "engine/rows/quota.h"
 #include "sim/history/call.h"
 #include "sim/history/connection_request.h"
-#include "sim/scenario/program_script.h"
+#include "sim/programs/scenario/program_script.h"
 #include "sim/scenario/record_fields.h"
 
 namespace quorate::sim {

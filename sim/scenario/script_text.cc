@@ -6,8 +6,8 @@
 #include "absl/strings/escaping.h"
 #include "engine/base/hex.h"
 #include "sim/history/reference_txn.h"
+#include "sim/programs/scenario/program_text.h"
 #include "sim/scenario/json_codec.h"
-#include "sim/scenario/program_text.h"
 #include "sim/scenario/txn_text.h"
 
 namespace quorate::sim {

@@ -59,7 +59,7 @@ struct RunResult {
   std::vector<std::string> warnings;  // sim/world/warnings.h
   // Of each entry of the file's schedule (sim/faults/outcomes.h). Empty or missing: the run did not have it.
   std::vector<std::string> outcomes;
-  // Of users' programs: an example of each kind (sim/machine/program_hazards.h).
+  // Of users' programs: an example of each kind (sim/programs/monitor/program_hazards.h).
   std::map<std::string, std::string> hazards;
   AbstractStates states;            // that the cluster was in
   std::vector<Sighting> sightings;  // if asked for

@@ -6,8 +6,8 @@
 
 #include "sim/cases/step_recorder.h"
 #include "sim/check/black_box.h"
-#include "sim/client/request_figures.h"
 #include "sim/history/jsonl.h"
+#include "sim/programs/client/request_figures.h"
 #include "sim/world/warnings.h"
 #include "sim/world/world.h"
 

@@ -71,6 +71,15 @@ DIRECTORY_LAYERS = {
     'sim': ['preload', 'history', 'check', 'scenario', 'cases', 'report', 'shrink', 'explore',
             'shared', 'network', 'protocols', 'machine', 'client', 'faults', 'phases', 'world', 'cli'],
 }
+# Each directory of sim/programs/ extends one layer of the simulator, and counts as part of it.
+LAYER_OF_PROGRAMS_PART = {'preload': 'preload', 'scenario': 'scenario', 'report': 'report', 'protocols': 'protocols',
+                          'monitor': 'machine', 'client': 'client', 'host': 'cli'}
+# All that the rest of the simulator may include of sim/programs/.
+PROGRAMS_INTERFACE = ['sim/programs/' + name for name in [
+    'scenario/program_script.h', 'scenario/program_text.h', 'scenario/hazard_kinds.h', 'report/program_story.h',
+    'monitor/program_monitor.h', 'client/programs.h', 'client/request_figures.h', 'host/program_runs.h', 'host/program_date.h']]
+# They start users' programs, or run inside them.
+PROGRAM_PROCESSES = ['sim/programs/host/*', 'sim/programs/preload/*']
 
 # What speaks a protocol of clients, and its interface to the engine. Not even through other headers may it see the internals.
 PROTOCOLS = ['engine/api/*', 'storage/backup/*', 'node/grpc/*', 'node/http/*', 'node/io/*', 'node/resp/*',
@@ -109,10 +118,10 @@ BANNED = [
                          'tests/sim/old_commands_test.cc'],
      "only stored logs and sessions hold release 0.1.0's commands"),
     *((files, ['sim/history/old_commands.h'], [], 'use sim/history/call.h')
-      for files in ['sim/history/*.h', 'sim/scenario/*', 'sim/shrink/*', 'sim/client/*']),
+      for files in ['sim/history/*.h', 'sim/scenario/*', 'sim/shrink/*', 'sim/client/*', 'sim/programs/*']),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
-    ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*', 'sim/preload/*'], 'a run depends on its seed only'),
-    ('sim/*', REAL_LEAVES, ['sim/cli/process_*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
+    ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*', *PROGRAM_PROCESSES], 'a run depends on its seed only'),
+    ('sim/*', REAL_LEAVES, ['sim/programs/host/process_*', 'sim/programs/host/supervised_process.*'], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
     ('storage/*', CLOCKS, ['storage/log/threaded_log*', 'storage/log/segment_files.cc', 'storage/trash*', 'storage/state/rocks_reclaimer*'],
      'the stores only store'),
@@ -127,9 +136,10 @@ BANNED = [
     ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
                     'tests/contract/rocks_damage_test.cc', 'tests/contract/rocks_errors_test.cc', 'tests/contract/rocks_lenient_test.cc'],
      'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),
-    ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/preload/*', 'sim/cli/process_access.cc', 'sim/cli/process_sockets.cc', 'node/*', 'tests/*'],
+    ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/programs/preload/*', 'sim/programs/host/process_access.cc',
+                    'sim/programs/host/process_sockets.cc', 'node/*', 'tests/*'],
      'sockets are known to net/transport/tcp.cc only'),
-    ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'sim/preload/*', 'node/*', 'tests/*'],
+    ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', *PROGRAM_PROCESSES, 'node/*', 'tests/*'],
      'nothing but a real leaf waits for the world'),
 ]
 
@@ -139,10 +149,10 @@ WORDS = [
     ('engine/*', r'\bstd::function\b', [], 'the engine calls nobody back'),
     ('engine/*', r'\bthrow\b', [], 'the engine throws nothing'),
     ('engine/*', r'\b(rand|srand|random|getenv|time)\s*\(', [], 'the engine is pure'),
-    ('sim/*', r'\b(float|double)\b', ['sim/cli/*'], 'no floating point in a decision of the simulator'),
+    ('sim/*', r'\b(float|double)\b', ['sim/cli/*', 'sim/programs/host/*'], 'no floating point in a decision of the simulator'),
     ('sim/*', r'\bstd::(shuffle|\w+_distribution|hash)\b', [], 'random choices are keyed'),
     ('*', r'\brandom_device\b', [], 'it returns zeros on some processors; use node/random.h'),
-    ('sim/*', r'\b(system_clock|steady_clock|clock_gettime|gettimeofday)\b', ['sim/cli/*', 'sim/preload/*'],
+    ('sim/*', r'\b(system_clock|steady_clock|clock_gettime|gettimeofday)\b', ['sim/cli/*', *PROGRAM_PROCESSES],
      'a run depends on its seed only'),
 ]
 
@@ -183,11 +193,20 @@ def check_engine_order(path, target):
     return None
 
 
+def directory_layer(path: str) -> str:
+    """The name in DIRECTORY_LAYERS of a path, or its directory if that is not listed."""
+    directories = path.split('/')[1:-1]
+    if path.startswith('sim/programs/'):
+        part = ''.join(directories[1:2])
+        return LAYER_OF_PROGRAMS_PART.get(part, f'programs/{part}')
+    return directories[0] if directories else '.'
+
+
 def check_directory_order(path: str, target: str) -> str | None:
     """What is wrong with one file including another of its module; None if nothing is."""
     module = path.split('/')[0]
     layers = DIRECTORY_LAYERS[module]
-    own, other = (name.split('/')[1] if name.count('/') > 1 else '.' for name in (path, target))
+    own, other = directory_layer(path), directory_layer(target)
     if module == 'sim' and other == '.':  # generated by the build
         return None
     for part in (own, other):
@@ -195,6 +214,8 @@ def check_directory_order(path: str, target: str) -> str | None:
             return f'{module}/{part} has no layer: add it to DIRECTORY_LAYERS'
     if layers.index(other) > layers.index(own):
         return f'{path} may not include {target}: it is in a higher layer of {module}/'
+    if target.startswith('sim/programs/') and not path.startswith('sim/programs/') and target not in PROGRAMS_INTERFACE:
+        return f'{path} may not include {target}: it is internal to sim/programs/'
     return None
 
 

@@ -13,8 +13,9 @@ import re
 import sys
 
 # Patterns of the directories whose sources may share a unity batch.
-ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/(check|history)', 'sim/(history|report)', 'sim/protocols',
-         'sim/(cases|explore|scenario)', 'sim/(client|faults|machine|network|phases|shared|world)', 'sim/(cli|report|shrink)']
+ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/(check|history)', 'sim/(history|report)', 'sim/(programs/)?protocols',
+         'sim/(cases|explore|(programs/)?scenario)', 'sim/(client|faults|machine|network|phases|programs/(client|monitor)|shared|world)',
+         'sim/(cli|programs/(host|report)|report|shrink)']
 ANONYMOUS = re.compile(r'^namespace \{$(.*?)^\}  // namespace$', re.M | re.S)
 TYPE = re.compile(r'(?:struct|class|enum class|enum) (\w+)')
 # The word before the first (, =, {, [ or ; unless it is a member's. Aliases may be repeated, or the compiler says why not.

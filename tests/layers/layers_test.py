@@ -94,7 +94,22 @@ class Layers(unittest.TestCase):
             self.accepts(f'sim/{higher}/a.cc', f'#include "sim/{lower}/a.h"\n')
             self.refuses(f'sim/{lower}/a.cc', f'#include "sim/{higher}/a.h"\n')
 
+    def test_a_part_of_the_programs_has_the_layer_that_it_extends(self):
+        self.accepts('sim/programs/monitor/a.cc', '#include "sim/machine/a.h"\n#include "sim/programs/report/a.h"\n')
+        self.refuses('sim/programs/monitor/a.cc', '#include "sim/client/a.h"\n')
+        self.refuses('sim/programs/monitor/a.cc', '#include "sim/programs/client/a.h"\n')
+        self.refuses('sim/programs/preload/a.cc', '#include "sim/history/a.h"\n')
+        self.accepts('sim/programs/host/a.cc', '#include <chrono>\n')
+        self.refuses('sim/programs/client/a.cc', '#include <chrono>\n')
+
+    def test_the_rest_of_the_simulator_sees_only_the_interface_of_the_programs(self):
+        self.accepts('sim/world/a.cc', '#include "sim/programs/client/programs.h"\n')
+        self.refuses('sim/world/a.cc', '#include "sim/programs/client/program_state.h"\n')
+        self.refuses('sim/machine/a.cc', '#include "sim/programs/client/programs.h"\n')
+
     def test_every_directory_of_the_simulator_needs_a_layer(self):
+        self.refuses('sim/programs/new/a.cc', '#include "sim/history/a.h"\n')
+        self.refuses('sim/programs/a.cc', '#include "sim/history/a.h"\n')
         self.refuses('sim/new/a.cc', '#include "sim/history/a.h"\n')
         self.refuses('sim/cli/a.cc', '#include "sim/new/a.h"\n')
         self.refuses('sim/a.h', '#include "sim/cli/a.h"\n')

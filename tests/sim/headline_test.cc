@@ -1,5 +1,5 @@
 // The error in what test runners and runtimes print.
-#include "sim/client/headline.h"
+#include "sim/programs/client/headline.h"
 
 #include <gtest/gtest.h>
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/client/headline.h"
+#include "sim/programs/client/headline.h"
 #include "sim/report/history_page.h"
 #include "sim/report/lanes.h"
 #include "sim/report/page.h"

@@ -1,0 +1,30 @@
+// sim/programs/scenario/program_text.h — `script.programs` of a resolved scenario, and commands as text for people.
+//
+// Stored: in the strings of a step, "%" and each byte outside printable ASCII is written as "%XX".
+//   Versions 1 to 4 are read. A new recording is written as 4, and an older one as 3.
+// Errors: a complaint with the path, as in reader.cc.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "sim/programs/scenario/program_script.h"
+#include "sim/scenario/json.h"
+
+namespace quorate::sim {
+
+absl::Status ReadPrograms(const std::string& path, const Json& json, ProgramScript& out);
+std::string WritePrograms(const ProgramScript& programs);
+
+// "pause", "lost_request", "kill_before", …
+const char* NameOf(ProgramFault::Kind kind);
+// One line, with long arguments shortened: SET "lock" "3f2a" NX PX 1000
+std::string RenderCommand(const std::vector<std::string>& arguments);
+// Of a command or an etcd call.
+std::string RenderRequest(const ProgramStep& step);
+// "c0 loses the reply to its command #4, INCR "hits""
+std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs);
+// Replaces the hexadecimal escapes of quotes, backslashes and white space with those of C.
+std::string WithShortEscapes(const std::string& text);
+
+}  // namespace quorate::sim
