@@ -23,6 +23,7 @@ constexpr int kExitCodeOfSigterm = 143;
 
 void ProgramClient::StartAt(std::int64_t at) {
   has_exited_ = false;
+  is_starting_ = true;
   state_.SetTimer(ProgramTimer::kStart, at, 0, 0);
 }
 
@@ -132,6 +133,7 @@ bool ProgramClient::OnOwnTimer(ProgramTimer timer, std::uint32_t token) {
   if (timer == ProgramTimer::kStart) {
     if (state_.is_idle) state_.Trace("starts again");
     state_.is_running = true;
+    is_starting_ = false;
     started_ns_ = now;
     state_.FaultAt(ProgramFault::kStart);
     CheckDeadlines();
@@ -170,6 +172,7 @@ bool ProgramClient::TakeTurn(bool has_slept) {
   if (std::exchange(state_.is_paused, false)) state_.Trace("resumes");
   context.host.BeginTurn(state_.number, state_.shared.now());
   context.has_host_acted = true;
+  is_blocked_ = false;
   bool has_stepped = false;
   while (state_.is_running && !state_.is_paused && !state_.restart_after_ns && context.error.ok() &&
          !state_.shared.verdicts.found()) {
@@ -211,6 +214,7 @@ void ProgramClient::TakeStep(ProgramStep step) {
   if (step.kind == kExit && !state_.context.is_replay) step.etcd_digest = state_.etcd_digest;
   const RecordedAs place = state_.Record(step);
   if (step.kind == kExit) return Exit(step);
+  if (step.kind == kHang) return FailAsHung();
   if (step.kind == kClose) {
     if (step.gives_up) state_.Trace("gives up, and closes its connection");
     if (link != links_.end()) link->second->Abandon("connection closed");
@@ -232,12 +236,14 @@ void ProgramClient::TakeStep(ProgramStep step) {
 void ProgramClient::Wait(ProgramWait wait) {
   const bool is_busy = IsBusy();
   state_.is_idle = !is_busy;
+  is_blocked_ = wait.is_blocked;
   ++wake_token_;
   if (!wait.until_ns) return;
   WakeAt(is_busy || state_.context.is_replay ? *wait.until_ns : state_.EndOfSleep(*wait.until_ns));
 }
 
 void ProgramClient::Wake() {
+  is_blocked_ = false;
   if (state_.is_running) WakeAt(state_.shared.now());
 }
 
@@ -280,6 +286,15 @@ void ProgramClient::Exit(const ProgramStep& step) {
   state_.Fail(Cat(is_early ? "exited by itself" : "exited", " with code ", step.exit_code,
                   is_plain ? "" : " before its first command", headline.empty() ? "" : ": ",
                   headline, "\n", step.output));
+}
+
+void ProgramClient::FailAsHung() {
+  const std::string& last = state_.last_command;
+  const bool has_met_fault = state_.faults_end_ns > 0;
+  state_.FailLiveness(
+      Cat("waits for ever: it is blocked with no timer and no request in flight",
+          last.empty() ? "" : "; its last command was ", last,
+          has_met_fault ? "" : "; if it has finished, it must close its connections and exit"));
 }
 
 void ProgramClient::RecordIfRunning() {

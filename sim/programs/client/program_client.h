@@ -35,6 +35,14 @@ class ProgramClient {
   bool has_ended() const { return has_exited_ && (links_.empty() || state_.lingers); }
   bool is_running() const { return state_.is_running; }
   bool is_terminating() const { return state_.is_running && kill_at_ns_; }
+  // Without the help of another program. A silent connection and a shutdown have deadlines of their own.
+  bool may_act() const {
+    return state_.is_running ? !is_blocked_ || kill_at_ns_ || !state_.silent.empty() : is_starting_;
+  }
+  // INT64_MAX: it is not blocked, or is a server, which may be.
+  std::int64_t blocked_since_ns() const {
+    return state_.is_running && is_blocked_ && !state_.is_server() ? last_step_ns_ : INT64_MAX;
+  }
   bool has_really_slept() const { return has_really_slept_; }
 
  private:
@@ -50,6 +58,7 @@ class ProgramClient {
   bool CheckDeadlines();
   bool CheckShutdown();
   void Exit(const ProgramStep& step);
+  void FailAsHung();
   // It has exited or been killed.
   void Restart(std::int64_t after_ns);
   void RecordEnd(ProgramStep::Kind kind);
@@ -63,6 +72,8 @@ class ProgramClient {
   std::int64_t last_step_ns_ = 0;
   std::optional<std::int64_t> kill_at_ns_;   // after SIGTERM
   std::optional<std::int64_t> down_for_ns_;  // after its exit, if it is to start again
+  bool is_starting_ = false;
+  bool is_blocked_ = false;  // see ProgramWait
   bool has_exited_ = false;
   bool has_really_slept_ = false;
   std::uint32_t wake_token_ = 0;  // of the timer that counts

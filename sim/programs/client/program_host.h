@@ -37,6 +37,8 @@ struct ProgramInput {
 // The program does nothing more before its next input, or before that time.
 struct ProgramWait {
   std::optional<std::int64_t> until_ns = {};
+  bool is_blocked =
+      false;  // it has no timer and expects no input, so only another program can wake it
 };
 
 using ProgramAction = std::variant<ProgramStep, ProgramWait>;
@@ -55,8 +57,10 @@ class ProgramHost {
   virtual ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) = 0;
   // Its ports refuse connections until then.
   virtual void Refuse(std::uint32_t program, std::int64_t until_ns) = 0;
-  // The program has failed. Returns a step of the kind kDiagnosis if a service's port explains that.
+  // The program has failed. Returns a step of the kind kDiagnosis if a service's port or a blocked client may explain that.
   virtual std::optional<ProgramStep> Diagnose(std::uint32_t program) = 0;
+  // It is blocked, and no other program can act. Unless it wakes by itself, its next step is of the kind kHang.
+  virtual void SuspectHang(std::uint32_t program) = 0;
   // After a turn or a kill: the programs that another one has woken, such as a server with a request. Each needs a turn.
   virtual std::vector<std::uint32_t> TakeWoken() = 0;
 };

@@ -123,6 +123,7 @@ bool ProgramState::Admit(const ProgramStep& step) {
 std::optional<ProgramFault> ProgramState::FaultOf(const ProgramStep& step, RecordedAs place,
                                                   ProgramFaults::Exposure exposure) {
   shared.trace.FoldAll(number, faults.commands());
+  last_command = last_request;
   if (!meets_faults() || !context.are_clients_running) exposure = ProgramFaults::Exposure::kNone;
   std::optional<ProgramFault> fault = faults.Next(step, exposure);
   if (!fault) return fault;

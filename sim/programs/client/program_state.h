@@ -128,6 +128,7 @@ struct ProgramState {
   bool is_running = false;
   bool lingers = false;  // the setup has exited, and left processes
   std::string last_request;
+  std::string last_command;  // likewise, but not a greeting or an event
 
   std::deque<ProgramInput> inbox;
   std::optional<std::int64_t> restart_after_ns;   // it is to be killed

@@ -31,6 +31,7 @@ class RecordedPrograms final : public ProgramHost {
   void Freeze(std::uint32_t /*program*/) override {}
   void Refuse(std::uint32_t /*program*/, std::int64_t /*until_ns*/) override {}
   std::optional<ProgramStep> Diagnose(std::uint32_t /*program*/) override { return diagnosis_; }
+  void SuspectHang(std::uint32_t /*program*/) override {}
   std::vector<std::uint32_t> TakeWoken() override { return {}; }
 
   absl::StatusOr<ProgramAction> Next(std::uint32_t number) override {
@@ -156,6 +157,12 @@ bool Programs::OnEvent(const Event& event) {
 void Programs::WakeOthers() {
   if (!std::exchange(context_.has_host_acted, false) || !context_.error.ok()) return;
   for (const std::uint32_t number : context_.host.TakeWoken()) programs_[number].Wake();
+  if (std::ranges::any_of(programs_, &ProgramClient::may_act)) return;
+  // The others may be waiting for the one that blocked first.
+  const auto first = std::ranges::min_element(programs_, {}, &ProgramClient::blocked_since_ns);
+  if (first->blocked_since_ns() == INT64_MAX) return;
+  context_.host.SuspectHang(static_cast<std::uint32_t>(first - programs_.begin()));
+  first->Wake();
 }
 
 bool Programs::AfterEvent() {

@@ -3,7 +3,7 @@
 // Model: the setup starts once the warm-up is over and the namespaces exist, and faults wait for its end. The chaos
 //   phase lasts until all clients have exited and their commands have arrived; after `time.horizon` no new random fault begins. The check is the serve phase.
 //   Services start after the setup, may be restarted while the clients run, and get SIGTERM after the check.
-//   The clients and the check each wait for the probe.
+//   The clients and the check each wait for the probe. When no program can act any more, one that should exit has failed.
 #pragma once
 #include <cstdint>
 #include <deque>

@@ -152,6 +152,8 @@ bool ProcessClock::AwaitsOutsider(std::chrono::nanoseconds limit) const {
 
 bool ProcessClock::has_other_peers() const { return page_->has_other_peers; }
 
+bool ProcessClock::has_real_alarms() const { return run_.page_->has_real_alarms; }
+
 bool ProcessClock::WasRefusedAt(std::uint16_t port) const { return page_->refused_at[port]; }
 
 void ProcessClock::HoldReaders() { page_->holds_readers = 1; }

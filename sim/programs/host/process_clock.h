@@ -72,6 +72,8 @@ class ProcessClock {
   Timers timers() const;
   bool has_due_timer() const;
   bool has_other_peers() const;
+  // In any program of the run.
+  bool has_real_alarms() const;
   bool WasRefusedAt(std::uint16_t port) const;
   // Until the release, a thread that reads anything waits. The second returns whether they were held.
   void HoldReaders();

@@ -197,7 +197,25 @@ std::optional<ProgramStep> ProcessHost::Diagnose(std::uint32_t program) {
                        .kind = ProgramStep::Kind::kDiagnosis,
                        .output = is_to_blame ? what : Cat("service ", i, " ", what)};
   }
+  return NameBlockedClient(program);
+}
+
+std::optional<ProgramStep> ProcessHost::NameBlockedClient(std::uint32_t failed) const {
+  if (are_linked()) return std::nullopt;  // it is waiting for a server
+  for (const auto& [number, one] : programs_) {
+    if (number == failed || !one.running || !one.running->is_blocked()) continue;
+    // On a silent connection, it does have a request in flight.
+    if (number >= config_.clients || one.running->sockets().has_fault()) continue;
+    return ProgramStep{.program = failed,
+                       .kind = ProgramStep::Kind::kDiagnosis,
+                       .output = Cat(NameOfProgram(number, config_.clients),
+                                     " is blocked with no timer and no request in flight")};
+  }
   return std::nullopt;
+}
+
+void ProcessHost::SuspectHang(std::uint32_t program) {
+  programs_.at(program).running->SuspectHang();
 }
 
 absl::StatusOr<ProgramAction> ProcessHost::Next(std::uint32_t program) {
@@ -244,7 +262,10 @@ std::vector<std::uint32_t> ProcessHost::TakeWoken() {
     SettleOthers(nullptr);
   std::vector<std::uint32_t> woken;
   for (const auto& [number, one] : programs_) {
-    if (one.running && one.running->TakeWoken()) woken.push_back(number);
+    if (one.running == nullptr) continue;
+    // Even without a server, another program can wake it, as by releasing a lock on a file.
+    if (!are_linked() && one.running->is_blocked()) one.running->SettleOutOfTurn();
+    if (one.running->TakeWoken()) woken.push_back(number);
   }
   return woken;
 }

@@ -30,6 +30,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) override;
   void Refuse(std::uint32_t program, std::int64_t until_ns) override;
   std::optional<ProgramStep> Diagnose(std::uint32_t program) override;
+  void SuspectHang(std::uint32_t program) override;
   std::vector<std::uint32_t> TakeWoken() override;
 
  private:
@@ -54,6 +55,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   bool LookAtPort(std::uint32_t program);
   // Of a service that does not; empty: it listens on no other port either.
   std::string DescribeOtherPorts(std::uint32_t service) const;
+  std::optional<ProgramStep> NameBlockedClient(std::uint32_t failed) const;
   absl::Status AddServices(std::uint32_t number, SupervisedProcess::Environment& environment);
   absl::Status Start(std::uint32_t number, const std::string& command);
 

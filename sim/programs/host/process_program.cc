@@ -102,12 +102,17 @@ absl::StatusOr<ProgramAction> ProcessProgram::Next() {
   const Clock::time_point begun = Clock::now();
   last_active_ = begun;
   poll_interval_ = kFirstPollInterval;
+  const bool had_really_slept = has_really_slept_;
   std::optional<ProgramAction> action;
   while (!action) {
     if (absl::Status limits = CheckLimits(Clock::now() - begun); !limits.ok()) return limits;
     action = pace_ ? TryPaced() : TryNext(Clock::now() - begun);
   }
   const auto* const step = std::get_if<ProgramStep>(&*action);
+  is_blocked_ = step == nullptr ? std::get<ProgramWait>(*action).is_blocked
+                                : step->kind == ProgramStep::Kind::kHang;
+  if (is_blocked_) has_really_slept_ = had_really_slept;
+  suspected_at_cpu_ns_.reset();
   time_without_step_ = step != nullptr || sockets_.is_busy() || peers_.are_linked() || lingers_
                            ? Clock::duration()
                            : time_without_step_ + (Clock::now() - begun);
@@ -164,6 +169,7 @@ bool ProcessProgram::SettleOutOfTurn() {
   if (cpu_ns_ == cpu_before_ns && !never_settles_) return false;
   if (clock_) timer_when_woken_ns_ = clock_->timers().first_set_now_ns;
   is_woken_ = true;
+  is_blocked_ = false;
   return true;
 }
 
@@ -222,9 +228,13 @@ std::optional<ProgramAction> ProcessProgram::TakeStep() {
 std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
   const ProcessClock::Timers timers =
       clock_ && !exit_code_ ? clock_->timers() : ProcessClock::Timers();
+  // An etcd connection can bring an event at any time.
+  const ProgramWait wait{timers.first_ns, !timers.first_ns && !has_real_clock_ && !exit_code_ &&
+                                              !sockets_.is_busy() && !sockets_.has_etcd() &&
+                                              !AwaitsOutsider()};
   if (sockets_.is_busy() || (lingers_ && has_real_clock_) ||
       (peers_.are_linked() && peers_.DoOthersNeedTurns(this)))
-    return ProgramWait{timers.first_ns};
+    return wait;
   // What the simulator does not control gets the time that it would have.
   const bool has_other_peers = clock_ && clock_->has_other_peers();
   const std::chrono::nanoseconds distance(timers.first_ns.value_or(INT64_MAX) - now_ns_);
@@ -233,12 +243,28 @@ std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
       waited < distance &&
       (has_real_clock_ ||
        clock_->AwaitsOutsider(std::chrono::milliseconds(commands_.timeout_s * 400)));
-  if (!awaits_real_time && (timers.first_ns || MayWaitWithoutTimer()))
-    return ProgramWait{timers.first_ns};
+  if (wait.is_blocked && suspected_at_cpu_ns_ == cpu_ns_) {
+    if (StaysBlocked(quiet)) return ProgramStep{.kind = ProgramStep::Kind::kHang};
+  } else if (!awaits_real_time && (timers.first_ns || MayWaitWithoutTimer() ||
+                                   (wait.is_blocked && StaysBlocked(quiet)))) {
+    return wait;
+  }
   has_really_slept_ |= quiet >= kMaxPollInterval && (has_real_clock_ || !has_other_peers);
   Poll(std::min<Clock::duration>(distance, kMaxPollInterval));
   is_settled_ = false;
   return std::nullopt;
+}
+
+bool ProcessProgram::StaysBlocked(Clock::duration quiet) {
+  // The command `timeout` may be about to end the wait.
+  const std::chrono::milliseconds limit(commands_.timeout_s *
+                                        (clock_->has_real_alarms() ? 900 : 50));
+  if (quiet >= limit) stayed_blocked_at_cpu_ns_ = cpu_ns_;
+  return stayed_blocked_at_cpu_ns_ == cpu_ns_;
+}
+
+bool ProcessProgram::AwaitsOutsider() const {
+  return clock_ && clock_->AwaitsOutsider(std::chrono::years(100));
 }
 
 ProgramStep ProcessProgram::Summary() {
@@ -263,6 +289,9 @@ absl::Status ProcessProgram::CheckLimits(Clock::duration waited) const {
 std::string ProcessProgram::HangHint() const {
   if (role_ == ProgramRole::kService)
     return "if it is slow to start, or computes for that long, raise --program-timeout";
+  if (AwaitsOutsider())
+    return "it may be waiting for a server outside the simulation; if that is slow, raise "
+           "--program-timeout";
   if (next_connection() == first_connection_)
     return "it has not connected to QUORATE_URL or QUORATE_ETCD; if it is slow to start, raise "
            "--program-timeout";

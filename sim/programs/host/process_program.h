@@ -9,6 +9,8 @@
 //   A connection that ends together with a reply ends when the program is blocked. The library blocks it right after it has
 //   read the reply, so no race decides which of its calls fails.
 //   Programs that can reach each other settle together, and one that another has woken gets the next turn.
+//   A program with no timer and nothing to wait for is blocked. It first gets a little real time, because the library does
+//   not see all that can wake it, such as a datagram from outside.
 // Limits: `timeout_s` of real time for a step; output, of which the end is kept.
 #pragma once
 #include <chrono>
@@ -50,12 +52,14 @@ class ProcessProgram {
   absl::StatusOr<ProgramAction> Next();
   void Freeze();
   ProgramStep Summary();
+  void SuspectHang() { suspected_at_cpu_ns_ = cpu_ns_; }
 
   // In another program's turn: waits until it is blocked, and fires none of its timers. Returns whether it has run.
   bool SettleOutOfTurn();
   bool TakeWoken() { return std::exchange(is_woken_, false); }
   // At the end of its turn.
   bool has_settled_peers() const { return clock() == ProgramClock::kSimulated && !exit_code_; }
+  bool is_blocked() const { return is_blocked_; }
   bool needs_turn() const { return is_woken_ || (pace_ && !has_exited_); }
   ProcessSockets& sockets() { return sockets_; }
   // nullopt: it is not known, because the program runs without the library.
@@ -83,6 +87,9 @@ class ProcessProgram {
   // Returns whether the program has done all that it can.
   bool Settle(Clock::duration waited);
   std::optional<ProgramAction> TryWait(Clock::duration waited);
+  // Of a blocked program: whether its real time to wake by itself is over.
+  bool StaysBlocked(Clock::duration quiet);
+  bool AwaitsOutsider() const;
   std::optional<ProgramAction> TakeStep();
   absl::Status CheckLimits(Clock::duration waited) const;
   void StartPacing() { pace_ = {Clock::now(), now_ns_}; }
@@ -119,6 +126,10 @@ class ProcessProgram {
   bool is_stopped_ = false;
   bool is_woken_ = false;
   bool never_settles_ = false;
+  bool is_blocked_ = false;
+  // Each holds for as long as the program uses no CPU time.
+  std::optional<std::int64_t> stayed_blocked_at_cpu_ns_;
+  std::optional<std::int64_t> suspected_at_cpu_ns_;
   std::optional<std::int64_t> timer_when_woken_ns_;  // the first that it set then
 
   std::string output_;

@@ -152,6 +152,7 @@ bool StartAlarmThread() {
 
 [[gnu::constructor]] void ResumeAlarmsAfterExec() {
   if (Page() == nullptr) return;
+  if (!AreAlarmsSimulated()) PageOfRun().has_real_alarms = true;
   pthread_atfork(nullptr, nullptr, [] { alarms = {}; });
   const AlarmsLock lock;
   for (const pid_t self = getpid(); Alarm & alarm : Page()->alarms) {

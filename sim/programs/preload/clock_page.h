@@ -68,9 +68,10 @@ struct RunPage {
   std::atomic<std::int64_t> now_ns;
   // Each reading is later than the last one of any program, so this can be a little ahead of `now_ns`.
   std::atomic<std::int64_t> last_reading_ns;
-  std::int64_t wall_start_ns;                           // Unix time
-  std::int64_t real_start_ns;                           // likewise, on the clock that stamps files
-  std::atomic<bool> has_listeners;                      // other than the simulator
+  std::int64_t wall_start_ns;         // Unix time
+  std::int64_t real_start_ns;         // likewise, on the clock that stamps files
+  std::atomic<bool> has_listeners;    // other than the simulator
+  std::atomic<bool> has_real_alarms;  // a process has run whose alarms are not simulated
   std::array<std::atomic<bool>, 2 * kPorts> listeners;  // by port, then by the hash of a file name
   std::array<FileDates, 65'536> files;
 };

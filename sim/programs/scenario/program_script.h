@@ -17,7 +17,7 @@ inline constexpr std::uint32_t kMaxProgramClients = 64;
 // The Unix time at which a run starts, unless it has a date of its own: a day in 2023.
 inline constexpr std::int64_t kDefaultEpochMs = 1'700'000'000'000;
 inline constexpr std::uint32_t kMaxProgramServices = 16;
-inline constexpr std::int64_t kProgramsVersion = 4;  // stored: docs/reference/formats.md
+inline constexpr std::int64_t kProgramsVersion = 5;  // stored: docs/reference/formats.md
 
 enum class ProgramRole : std::uint8_t { kClient, kSetup, kCheck, kProbe, kService };
 
@@ -115,8 +115,9 @@ struct ProgramStep {
     // A request in those bytes, decoded for people. `arguments`: the method, such as "KV.Put", and the request as text.
     // A message of a stream that answers no request, such as a watch event, has only the method and a `reply`.
     kEtcdCall,
-    // Not an action. `output` explains the run's failure by a service's port, and `program` is the one to blame.
+    // Not an action. `output` explains the run's failure by a service's port or a blocked client, and `program` is the one to blame.
     kDiagnosis,
+    kHang,  // it is blocked with no timer and no request in flight, and no other program can wake it
   };
   static constexpr std::int64_t kNoTimeout = -1;
 

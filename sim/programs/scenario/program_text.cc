@@ -33,8 +33,8 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   struct AsOnlyItem {};
   static constexpr NumberFormat kAsNanoseconds = AsCount(0, 1'000'000'000'000'000);
   // By ProgramStep::Kind. A step has exactly one of these keys.
-  static constexpr std::array kStepKeys = {"send",    "close",      "exit", "killed",
-                                           "running", "etcd_bytes", "etcd", "diagnosis"};
+  static constexpr std::array kStepKeys = {"send",       "close", "exit",      "killed", "running",
+                                           "etcd_bytes", "etcd",  "diagnosis", "hangs"};
 
   explicit ProgramCodec(std::int64_t version) : version_(version) {}
   std::int64_t version() const { return version_; }
@@ -85,6 +85,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     of_kind(Kind::kEtcdBytes, self.arguments, AsOnlyItem{});
     of_kind(Kind::kEtcdCall, self.arguments);
     of_kind(Kind::kDiagnosis, std::true_type());
+    of_kind(Kind::kHang, std::true_type());
     field("reply", self.reply, kOptional);
     field("output", self.output, kOptional);
     field("fault", self.fault, kOptional);
@@ -105,9 +106,8 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   void Parse(const JsonInput& in, ProgramStep& step) {
     JsonCodec::Parse(in, step);
     const auto is_given = [&in](const char* key) { return in.Has(key); };
-    in.Check(
-        std::ranges::count_if(kStepKeys, is_given) == 1,
-        R"(needs one of "send", "close", "exit", "killed", "running", "etcd", "etcd_bytes" and "diagnosis")");
+    in.Check(std::ranges::count_if(kStepKeys, is_given) == 1,
+             "needs one of " + ListWords(kStepKeys, "\"", " and "));
     step.kind = static_cast<ProgramStep::Kind>(std::ranges::find_if(kStepKeys, is_given) -
                                                kStepKeys.begin());
   }

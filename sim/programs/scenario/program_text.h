@@ -1,7 +1,7 @@
 // sim/programs/scenario/program_text.h — `script.programs` of a resolved scenario, and commands as text for people.
 //
 // Stored: in the strings of a step, "%" and each byte outside printable ASCII is written as "%XX".
-//   Versions 1 to 4 are read. A new recording is written as 4, and an older one as 3.
+//   Versions 1 to 5 are read. A recording keeps its version, but 1 and 2 are written as 3.
 // Errors: a complaint with the path, as in reader.cc.
 #pragma once
 #include <string>
