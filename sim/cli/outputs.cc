@@ -59,6 +59,7 @@ constexpr const char* kFilesOfKind[] = {"runs.txt",
                                         "shrunk.engine_case.cc",
                                         "story.txt",
                                         kPageFile};
+constexpr const char* kRecordingsOfKind = "recordings";
 
 // Whether a folder was made by WriteKind.
 bool IsOfKind(const fs::directory_entry& entry) {
@@ -67,15 +68,16 @@ bool IsOfKind(const fs::directory_entry& entry) {
          fs::is_regular_file(entry.path() / "scenario.json", error);
 }
 
-// `recorded`: the first finding's, if it ran programs and finished.
+// `recorded`: the first finding's, if it ran programs.
 absl::Status WriteKind(const fs::path& folder, const Summary& summary,
                        const std::vector<const Finding*>& findings, const ChildSettings& settings,
-                       const std::string& program, const SimplestFailures::Recorded* recorded) {
+                       const std::string& program, const FailureRecordings::Recorded* recorded) {
   std::error_code error;
   fs::create_directories(folder, error);
   if (error) return Cannot(folder.string(), "made", error.value());
   // Of an earlier run.
   for (const char* old : kFilesOfKind) fs::remove(folder / old, error);
+  fs::remove_all(folder / kRecordingsOfKind, error);
   std::string lines;
   for (const Finding* finding : findings) lines += Render(summary, *finding) + "\n";
   const absl::Status status = WriteText((folder / "runs.txt").string(), lines);
@@ -193,7 +195,7 @@ void FailJUnit(const std::string& path, const std::string& message) {
 
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
                             const std::vector<Scenario>& scenarios, const std::string& program,
-                            const SimplestFailures& recordings) {
+                            const FailureRecordings& recordings) {
   std::map<std::string, std::vector<const Finding*>> kinds;
   for (const Finding& finding : summary.findings()) {
     if (IsFailure(finding.severity)) kinds[FingerprintOf(finding)].push_back(&finding);
@@ -212,7 +214,7 @@ absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const S
   for (auto& [kind, findings] : kinds) {
     if (Interrupted()) break;
     const fs::path folder = fs::path(out) / kind;
-    const SimplestFailures::Recorded* const recorded = recordings.Find(kind);
+    const FailureRecordings::Recorded* const recorded = recordings.Find(kind);
     std::stable_partition(findings.begin(), findings.end(), [&](const Finding* one) {
       return recorded != nullptr && one->number == recorded->number;
     });
@@ -224,6 +226,8 @@ absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const S
     scenario.variation = first.variation;
     if (status.ok())
       status = WriteUnshrunk(folder.string(), scenario, first, ReplayLine(summary, first));
+    if (status.ok() && recorded != nullptr)
+      status = recordings.CopyAll(kind, (folder / kRecordingsOfKind).string());
     if (!status.ok()) return status;
   }
   return absl::OkStatus();

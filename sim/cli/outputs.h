@@ -34,6 +34,6 @@ void FailJUnit(const std::string& path, const std::string& message);
 // on standard error.
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
                             const std::vector<Scenario>& scenarios, const std::string& program,
-                            const SimplestFailures& recordings);
+                            const FailureRecordings& recordings);
 
 }  // namespace quorate::sim

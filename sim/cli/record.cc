@@ -12,7 +12,8 @@ namespace {
 template <class T>
 void WorkerFields(T& self, auto& fields) {
   if constexpr (MaybeConst<T, RunRecord>) {
-    fields(self.number, self.file, self.seed, self.end, self.how, self.result, self.variation);
+    fields(self.number, self.file, self.seed, self.end, self.how, self.result, self.variation,
+           self.recording);
   } else if constexpr (MaybeConst<T, RunResult>) {
     fields(self.verdict, self.violation, self.excuse, self.events, self.virtual_ns,
            self.digest.value, self.injected, self.checked, self.marks, self.operations,

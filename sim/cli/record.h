@@ -29,6 +29,7 @@ struct RunRecord {
   std::string how = {};   // unless it finished
   RunResult result = {};  // if it finished
   Variation variation = {};
+  std::string recording = {};  // of a run of programs: its resolved scenario
 };
 
 // How bad a run was, in the order in which a suite reports: smaller is worse.

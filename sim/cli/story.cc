@@ -33,8 +33,9 @@ void DescribePrograms(const RunConfig& config, Conditions& conditions) {
   std::map<std::uint32_t, std::string> outputs;
   for (const ProgramStep& step : programs.steps) {
     commands += step.reply.empty() ? 0 : 1;
-    if (!step.output.empty() && step.kind != ProgramStep::Kind::kDiagnosis)
-      outputs[step.program] += step.output;
+    const bool is_remark =
+        step.kind == ProgramStep::Kind::kDiagnosis || step.kind == ProgramStep::Kind::kLimit;
+    if (!step.output.empty() && !is_remark) outputs[step.program] += step.output;
   }
   for (auto& [program, text] : outputs) {
     conditions.outputs.push_back(

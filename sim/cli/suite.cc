@@ -189,7 +189,7 @@ class Suite {
     const absl::StatusOr<std::uint64_t> done = RunAll(twice, Limits(), work);
     if (!done.ok() || records.empty()) return done.status();
     if (args_.programs.date_ms.value_or(kRealDate) == kRealDate)
-      SetPrograms(FitToRealClocks(scenarios_[0].programs, records[0].how));
+      SetPrograms(FitToRealClocks(scenarios_[0].programs, records[0].recording));
     if (scenarios_[0].programs.is_paced) return absl::OkStatus();
     const std::optional<std::string> difference =
         records.size() == 2 ? DifferenceOfPrograms(records[0], records[1]) : std::nullopt;
@@ -199,7 +199,7 @@ class Suite {
     if (difference) records[0].result.violation.reset();
     Take(records[0]);
     firsts_.clear();
-    if (difference) summary_.AddTwinMismatch(records[0], *difference);
+    if (difference) AddDifferenceOfPrograms(records[0], *difference);
     stopped_ = true;
     return absl::OkStatus();
   }
@@ -237,7 +237,7 @@ class Suite {
     if (kinds.empty() || Interrupted()) return;
     PoolWork work;
     work.run = [&](const Task& task) {
-      const SimplestFailures::Recorded& failure = *recordings_.Find(kinds[task.number]);
+      const FailureRecordings::Recorded& failure = *recordings_.Find(kinds[task.number]);
       return RunRecord{.how = RerunWithoutFaults(scenarios_[failure.file], failure.scenario)};
     };
     work.deliver = [&](const RunRecord& record) {
@@ -358,7 +358,7 @@ class Suite {
       firsts_.push_back(record);
       firsts_.back().result.sightings = std::vector<Sighting>();
     }
-    if (has_programs() && failed && finished)
+    if (has_programs() && failed)
       recordings_.Add(FingerprintOf(summary_.findings().back()), record);
     // A program that hangs or floods would take as long again in the next run.
     stopped_ = failed && (args_.fail_fast || (has_programs() && record.end == RunEnd::kOutOfTime));
@@ -462,7 +462,7 @@ class Suite {
 
   absl::Status ShrinkOne(std::size_t place, const std::string& folder) {
     const Finding& finding = summary_.findings()[place];
-    const SimplestFailures::Recorded* const simplest = recordings_.Find(FingerprintOf(finding));
+    const FailureRecordings::Recorded* const simplest = recordings_.Find(FingerprintOf(finding));
     const Scenario scenario =
         ScenarioOf(simplest != nullptr ? simplest->file : finding.file, finding.variation);
     ShrinkTask task{scenario};
@@ -498,9 +498,14 @@ class Suite {
             OptionsOf(ablation)};
   }
 
+  void AddDifferenceOfPrograms(const RunRecord& first, const std::string& what) {
+    summary_.AddTwinMismatch(first, what);
+    recordings_.Add(FingerprintOf(summary_.findings().back()), first);
+  }
+
   void TellDifference(const RunRecord& twin) {
     const RunRecord& first = firsts_[twin.number];
-    if (has_programs()) return summary_.AddTwinMismatch(first, twin.how);
+    if (has_programs()) return AddDifferenceOfPrograms(first, twin.how);
     const Scenario& scenario = scenarios_[first.file];
     const absl::StatusOr<Scenario> now = LoadScenario(scenario.file);
     const std::string why = !now.ok() || now->hash != scenario.hash
@@ -521,7 +526,7 @@ class Suite {
   std::vector<RunRecord> firsts_;     // of those that are to be run again
   std::vector<RunRecord> differing_;  // second runs whose digest is another
   std::size_t twins_of_failures_ = 0;
-  SimplestFailures recordings_;
+  FailureRecordings recordings_{scenarios_.at(0).programs.directory};
   std::string not_started_;  // why a program cannot start
   std::optional<RunEnd> last_end_;
   bool stopped_ = false;

@@ -81,11 +81,17 @@ FailureReport ExplainProgram(const Timeline& timeline, const Violation& violatio
   const std::size_t end = std::min(what.find('\n'), what.size());
   const std::string failed = what.substr(0, what.find(')') + 1);
   std::vector<ProgramOutput>& outputs = conditions.outputs;
-  const auto is_of_failed = [&](const ProgramOutput& output) { return output.program == failed; };
+  // The message of a limit has no label: "client 0 hangs: …"
+  const auto is_of_failed = [&](const ProgramOutput& output) {
+    return what.starts_with(output.program.substr(0, output.program.find('(')));
+  };
   if (std::ranges::none_of(outputs, is_of_failed) && end + 1 < what.size())
     outputs.push_back({failed, what.substr(end + 1)});
   std::stable_partition(outputs.begin(), outputs.end(), is_of_failed);
-  return {.property = Cat(violation.id, ": a program under test has failed."),
+  return {.property = Cat(violation.id, ": a program under test ",
+                          violation.id == "TIME"          ? "has exceeded a limit."
+                          : violation.id == "DETERMINISM" ? "is not deterministic."
+                                                          : "has failed."),
           .finding = Cat(
               timeline.steps.empty() ? "" : Cat("At ", SecondsText(timeline.steps.back().ns), ": "),
               Printable(what.substr(0, end))),
@@ -121,7 +127,9 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
     const bool is_needless = conditions.needless_outsiders.contains(fault.nodes[0]);
     conditions.faults.push_back(DescribeFault(fault) + (is_needless ? " (not needed)" : ""));
   }
-  if (IsOfProgram(violation.id)) return ExplainProgram(timeline, violation, std::move(conditions));
+  const bool has_no_verdict = violation.id == "TIME" || violation.id == "DETERMINISM";
+  if (IsOfProgram(violation.id) || (has_no_verdict && !conditions.programs.empty()))
+    return ExplainProgram(timeline, violation, std::move(conditions));
   FailureReport report;
   if (const std::optional<Check> check = CheckOf(violation.id)) {
     report.property = Cat(violation.id, " failed: ", FailureTextOf(*check), ".");

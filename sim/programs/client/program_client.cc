@@ -6,6 +6,7 @@
 #include "sim/programs/client/headline.h"
 #include "sim/programs/client/program_etcd.h"
 #include "sim/programs/client/program_redis.h"
+#include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -185,6 +186,10 @@ bool ProgramClient::TakeTurn(bool has_slept) {
     }
     absl::StatusOr<ProgramAction> action = context.host.Next(state_.number);
     if (!action.ok()) {
+      if (!context.is_replay)
+        state_.Record({.kind = ProgramStep::Kind::kLimit,
+                       .output = std::string(action.status().message()),
+                       .after = inputs_});
       state_.Stop(action.status());
     } else if (const auto* const wait = std::get_if<ProgramWait>(&*action)) {
       Wait(*wait);
@@ -215,6 +220,7 @@ void ProgramClient::TakeStep(ProgramStep step) {
   const RecordedAs place = state_.Record(step);
   if (step.kind == kExit) return Exit(step);
   if (step.kind == kHang) return FailAsHung();
+  if (step.kind == kLimit) return state_.Stop(absl::ResourceExhaustedError(Printable(step.output)));
   if (step.kind == kClose) {
     if (step.gives_up) state_.Trace("gives up, and closes its connection");
     if (link != links_.end()) link->second->Abandon("connection closed");

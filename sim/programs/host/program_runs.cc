@@ -11,6 +11,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "sim/cli/outputs.h"
 #include "sim/programs/host/process_host.h"
 #include "sim/programs/host/program_date.h"
 #include "sim/programs/scenario/program_text.h"
@@ -23,7 +24,7 @@ namespace quorate::sim {
 namespace {
 
 ProgramScript ProgramsOfRecord(const RunRecord& record) {
-  absl::StatusOr<Scenario> scenario = ParseScenario(record.how, "recording");
+  absl::StatusOr<Scenario> scenario = ParseScenario(record.recording, "recording");
   return scenario.ok() && scenario->script ? std::move(scenario->script->programs)
                                            : ProgramScript();
 }
@@ -190,11 +191,10 @@ RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed) {
       record.result.warnings.push_back(
           Cat(*how, ", so its faults may have missed; run new seeds too"));
   }
-  const absl::Status& error = record.result.program_error;
-  if (error.ok()) {
-    record.how = WriteResolved(scenario.name, Cat("Seed ", seed, ", with what its programs did."),
-                               record.result.resolved.value());
-  } else {
+  record.recording =
+      WriteResolved(scenario.name, Cat("Seed ", seed, ", with what its programs did."),
+                    record.result.resolved.value());
+  if (const absl::Status& error = record.result.program_error; !error.ok()) {
     record.end = absl::IsNotFound(error) ? RunEnd::kNotStarted : RunEnd::kOutOfTime;
     record.how = std::string(error.message());
   }
@@ -256,16 +256,26 @@ std::optional<std::string> DifferenceOfPrograms(const RunRecord& first, const Ru
              kAdvice);
 }
 
-void SimplestFailures::Add(const std::string& kind, const RunRecord& record) {
-  const absl::StatusOr<Scenario> scenario = ParseScenario(record.how, "recording");
+void FailureRecordings::Add(const std::string& kind, const RunRecord& record) {
+  const absl::StatusOr<Scenario> scenario = ParseScenario(record.recording, "recording");
   if (!scenario.ok()) return;
   const std::size_t faults = SizeOf(Draw(*scenario, 0), 0).faults;
   const Recorded* const known = Find(kind);
   if (known == nullptr || faults < known->faults)
-    by_kind_[kind] = {record.number, record.seed, record.file, faults, record.how};
+    by_kind_[kind] = {record.number, record.seed, record.file, faults, record.recording};
+  mkdir(directory_.c_str(), 0700);  // other users can enter the sandbox
+  error_.Update(
+      WriteText(Cat(directory_, "/", kind, "/seed-", record.seed, ".json"), record.recording));
 }
 
-const SimplestFailures::Recorded* SimplestFailures::Find(const std::string& kind) const {
+absl::Status FailureRecordings::CopyAll(const std::string& kind, const std::string& to) const {
+  std::error_code error;
+  std::filesystem::copy(Cat(directory_, "/", kind), to, error);
+  if (!error_.ok() || !error) return error_;
+  return absl::InvalidArgumentError(Cat(to, ": cannot be written: ", error.message()));
+}
+
+const FailureRecordings::Recorded* FailureRecordings::Find(const std::string& kind) const {
   const auto found = by_kind_.find(kind);
   return found == by_kind_.end() ? nullptr : &found->second;
 }

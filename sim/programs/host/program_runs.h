@@ -38,7 +38,7 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands);
 // As RunOnce, with the programs of the scenario.
 RunResult RunWithPrograms(const Scenario& scenario, const RunConfig& config, std::uint64_t seed,
                           const RunSettings& settings);
-// In a worker. If the run finishes, `how` is its recording. A program that exceeds a limit ends it as out of time.
+// In a worker. A program that exceeds a limit ends it as out of time.
 RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed);
 // In a worker. Runs the programs as in the recording of their failure, but without any fault, and describes the outcome.
 std::string RerunWithoutFaults(const Scenario& scenario, const std::string& recording);
@@ -47,8 +47,9 @@ bool MustRepeat(const ProgramCommands& commands, const RunRecord& record);
 // Of two runs with one seed; nullopt: they are equal, but for values that may be random and the timers of runtimes.
 std::optional<std::string> DifferenceOfPrograms(const RunRecord& first, const RunRecord& second);
 
-// Keeps, of each kind of failure, the recording with the fewest faults: it shrinks with the fewest runs.
-class SimplestFailures {
+// The recordings of a suite's failures. All are kept on disk. Of each kind, the one with the fewest faults is also at hand:
+// it shrinks with the fewest runs.
+class FailureRecordings {
  public:
   struct Recorded {
     std::uint64_t number = 0;  // of the run
@@ -58,11 +59,19 @@ class SimplestFailures {
     std::string scenario = {};
   };
 
+  // `sandbox`: the directory of a ProgramSandbox.
+  explicit FailureRecordings(const std::string& sandbox) : directory_(sandbox + "/recordings") {}
+
+  // Ignores a run without a recording.
   void Add(const std::string& kind, const RunRecord& record);
-  // nullptr: no run of that kind has finished.
+  // nullptr: no run of that kind has a recording.
   const Recorded* Find(const std::string& kind) const;
+  // Copies all of that kind into the directory, as seed-N.json.
+  absl::Status CopyAll(const std::string& kind, const std::string& to) const;
 
  private:
+  const std::string directory_;
+  absl::Status error_;  // of the first that could not be written
   std::map<std::string, Recorded> by_kind_;
 };
 

@@ -118,6 +118,7 @@ struct ProgramStep {
     // Not an action. `output` explains the run's failure by a service's port or a blocked client, and `program` is the one to blame.
     kDiagnosis,
     kHang,  // it is blocked with no timer and no request in flight, and no other program can wake it
+    kLimit,  // it has exceeded a limit of its host, which `output` describes
   };
   static constexpr std::int64_t kNoTimeout = -1;
 

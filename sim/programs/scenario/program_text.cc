@@ -34,7 +34,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
   static constexpr NumberFormat kAsNanoseconds = AsCount(0, 1'000'000'000'000'000);
   // By ProgramStep::Kind. A step has exactly one of these keys.
   static constexpr std::array kStepKeys = {"send",       "close", "exit",      "killed", "running",
-                                           "etcd_bytes", "etcd",  "diagnosis", "hangs"};
+                                           "etcd_bytes", "etcd",  "diagnosis", "hangs",  "limit"};
 
   explicit ProgramCodec(std::int64_t version) : version_(version) {}
   std::int64_t version() const { return version_; }
@@ -86,6 +86,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     of_kind(Kind::kEtcdCall, self.arguments);
     of_kind(Kind::kDiagnosis, std::true_type());
     of_kind(Kind::kHang, std::true_type());
+    of_kind(Kind::kLimit, std::true_type());
     field("reply", self.reply, kOptional);
     field("output", self.output, kOptional);
     field("fault", self.fault, kOptional);
