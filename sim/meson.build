@@ -191,6 +191,7 @@ sim_batches = {
     'scenario/value.cc',
     'scenario/variation.cc',
     'scenario/zones.cc',
+    'programs/scenario/program_config.cc',
     'programs/scenario/program_text.cc',
   ],
   'run': [

@@ -179,7 +179,8 @@ RunArgs ParseTest(SubcommandReader& in) {
   args.shrink_s = kDefaultShrinkSeconds;
   std::uint64_t clients = 0;
   std::string date;
-  in.Add({{"--date", &date}});
+  std::string clock_skew;
+  in.Add({{"--date", &date}, {"--clock-skew", &clock_skew}});
   std::uint64_t services = 0;
   in.Add({{"--client", &args.programs.client, kNotEmpty},
           {"--clients", &clients, 1, kMaxProgramClients},
@@ -212,6 +213,9 @@ RunArgs ParseTest(SubcommandReader& in) {
   in.Require(
       args.programs.date_ms || !in.Has("--date"), "--date",
       "must be now, or a UTC date from 2000 to 2099 like 2030-12-31 or 2030-12-31T23:59:30Z");
+  args.programs.clock_skew_ns = ParseClockSkew(clock_skew);
+  in.Require(args.programs.clock_skew_ns || !in.Has("--clock-skew"), "--clock-skew",
+             "must be 0, or a duration of up to 24h like 500ms or 2s");
   if (args.paths.empty() && args.example.empty()) args.example = "application";
   return args;
 }

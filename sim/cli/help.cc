@@ -54,16 +54,20 @@ replay without the programs.
   --restart         send SIGTERM to one service after the other, also during faults, and start each again when it exits
   --refuse          refuse connections for some seconds, as a node does while it restarts
   --silence         let connections fall silent for good, so that only a timeout ends the wait
+  --clock-skew D    the most by which the programs' clocks differ or step, like 500ms; 0 keeps them right (default: the
+                    scenario's programs.clock_skew, which is 30s in the bundled ones)
   --concurrent      a seed need not repeat; automatic for a run with etcd, or with commands in flight at once
   --real-time       pace the run by real time, for Go and static programs; automatic if they use etcd
   --date DATE       when the programs start, like 2030-12-31T23:59:30Z, or now: the real date of each run (default: the
-                    real date of the suite's start, or that of a recorded run; now for Go and static programs)
+                    real date of the suite's start plus the clock skew, or that of a recorded run; now for Go and
+                    static programs)
   --no-preload      leave the programs' clocks and random bytes alone
   --program-timeout S   a program hangs after S seconds of real time without a command, also while it starts (default 10)
   --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,
-                    reset connections, lost replies, held commands and paused clients), application_eventual (the same
-                    in an eventual namespace), application_switch (with mode switches) or application_harsh (with
-                    kills, restarts, refused and silent connections, and commands that arrive after a reset)
+                    reset connections, lost replies, held commands, paused clients and wrong clocks),
+                    application_eventual (the same in an eventual namespace), application_switch (with mode
+                    switches) or application_harsh (with kills, restarts, refused and silent connections, and
+                    commands that arrive after a reset)
   --seeds N, --first-seed S, -j N, --shard I/N, --fail-fast, --strict, --time-limit S, --run-limit S, --json FILE,
   --junit FILE, --shrink S (default 60), --out DIR, --verbose, --quiet, --ignore-check ID[,ID...],
   --without PATH[,PATH...]   as for run
@@ -79,7 +83,7 @@ environment of a program
   QUORATE_DIR       an empty directory that the programs of this run share
 
 commands that the simulator answers
-  SIM.TIME          the simulated time, in Unix milliseconds
+  SIM.TIME          the true simulated time, in Unix milliseconds
   SIM.SLEEP ms      waits on the simulated clock
   SIM.EVENT text    records an event; SIM.EVENTS lists all, each as time, program number and text
   SIM.ASSERT condition [message]   fails the run if the condition is 0, false or empty

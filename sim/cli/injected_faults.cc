@@ -1,6 +1,7 @@
 #include "sim/cli/injected_faults.h"
 
 #include <algorithm>
+#include <array>
 
 #include "sim/cli/report.h"
 #include "sim/report/fault_traits.h"
@@ -48,6 +49,8 @@ std::vector<FaultGroup> FaultGroups() {
        {"programs.sigkill"}, "--kill", true},
       {"connection refusal", "connection refusals", kNone, {"programs.refuse"}, "--refuse"},
       {"silent connection", "silent connections", kNone, {"programs.silence"}, "--silence"},
+      {"wrong client clock", "wrong client clocks", kNone,
+       {"programs.clock_offset", "programs.clock_step"}, "--clock-skew"},
       {"partition", "partitions", kPartition},
       {"node crash", "node crashes", kCrash},
       {"node pause", "node pauses", kPause},
@@ -97,10 +100,15 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
     return std::ranges::count(summary.origin().programs, option) > 0;
   };
   const Counters& operations = summary.operations();
+  const bool has_real_date = std::ranges::contains_subrange(
+      summary.origin().programs, std::array<std::string_view, 2>{"--date", "now"});
   InjectedFaults faults;
   for (const FaultGroup& kind : FaultGroups()) {
     if (const std::uint64_t count = kind.CountOf(summary.injected()); count > 0) {
       faults.injected.push_back(Counted(count, kind.one, kind.many));
+    } else if (kind.option == "--clock-skew" && has_real_date) {
+      faults.impossible.emplace_back(
+          "a wrong clock on a client, because the run has the real date");
     } else if (!kind.needs_services || has_option("--service")) {
       const bool has_remedy = !kind.option.empty() && !has_option(kind.option);
       faults.missing.push_back(Cat(kind.many, has_remedy ? Cat(" (add ", kind.option, ")") : ""));
@@ -129,8 +137,8 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
     faults.impossible.emplace_back("a send that fails right after a reply");
   faults.impossible.insert(
       faults.impossible.end(),
-      {"thread switches between commands", "a wrong clock on a client", "a reply that is cut short",
-       "a connect that times out", "SIGTERM to a client", "faults of connections between programs",
+      {"thread switches between commands", "a reply that is cut short", "a connect that times out",
+       "SIGTERM to a client", "faults of connections between programs",
        "faults of local files and of other services"});
   return faults;
 }

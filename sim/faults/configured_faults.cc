@@ -130,6 +130,9 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
     names.Add(config.programs.refuse_parts > 0, "programs.refuse");
     names.Add(config.programs.silence_parts > 0, "programs.silence");
     names.Add(config.programs.idle_close_parts > 0, "programs.idle_close");
+    const bool has_skew = config.programs.clock_skew_ns > 0;
+    names.Add(has_skew && config.programs.clock_offset_parts > 0, "programs.clock_offset");
+    names.Add(has_skew && config.programs.clock_step_parts > 0, "programs.clock_step");
     const bool has_services = config.programs.services > 0;
     names.Add(has_services && config.programs.sigterm_parts > 0, "programs.sigterm");
     names.Add(has_services && config.programs.sigkill_parts > 0, "programs.sigkill");

@@ -364,6 +364,9 @@ struct ProgramsConfig {
   std::int64_t sigkill_parts = 0;
   std::int64_t recovery_ns = 0;
   std::int64_t deadline_ns = 0;
+  std::int64_t clock_skew_ns = 0;
+  std::int64_t clock_offset_parts = 0;  // per program
+  std::int64_t clock_step_parts = 0;
   // Not from keys of the file:
   std::uint32_t services = 0;
   std::uint32_t clients = 0;

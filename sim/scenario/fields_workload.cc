@@ -153,6 +153,14 @@ void AddProgramFields(std::vector<Field>& fields) {
       Chance("0"),
       "Share of those moments at which the service is killed, and starts again. Where this is 0, "
       "`--kill` makes it 0.25.");
+  Add(fields, "programs.clock_skew", PerRun{Into(Programs, &ProgramsConfig::clock_skew_ns)},
+      {Unit::kDuration, "\"0s\"", 0, kMaxClockSkewNs},
+      "The most by which the wall clocks of programs differ from each other and from the true "
+      "time, and by which one steps. 0 keeps them right. `--clock-skew` overrides it.");
+  Add(fields, "programs.clock_offset", PerRun{Into(Programs, &ProgramsConfig::clock_offset_parts)},
+      Chance("0.5"), "Share of the clients and services that start with a wrong clock.");
+  Add(fields, "programs.clock_step", PerRun{Into(Programs, &ProgramsConfig::clock_step_parts)},
+      Chance("0.03"), "Share of a client's commands during which its clock steps.");
   Add(fields, "programs.recovery", InOut(Programs, &ProgramsConfig::recovery_ns), Span("\"15s\""),
       "Time without any fault that services get before the check.");
   Add(fields, "programs.deadline", InOut(Programs, &ProgramsConfig::deadline_ns),

@@ -4,6 +4,7 @@
 
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
+#include "sim/programs/scenario/program_config.h"
 #include "sim/scenario/aim_generator.h"
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/scenario.h"
@@ -65,42 +66,6 @@ void EndChaosAt(std::int64_t end_ns, RunConfig& config) {
     const AtTime* const at = std::get_if<AtTime>(&entry.when);
     return at != nullptr && at->at_ns > end_ns;
   });
-}
-
-// The programs replace the workload's clients, and take their endpoints.
-void AddPrograms(const Scenario& scenario, RunConfig& config) {
-  constexpr std::uint32_t kDefaultClients = 3;
-  constexpr std::uint32_t kDefaultServices = 2;
-  ProgramsConfig& programs = config.programs;
-  if (scenario.script) {
-    programs.services = scenario.script->programs.services;
-    programs.clients = scenario.script->programs.clients;
-    programs.seed = scenario.script->programs.seed;
-    programs.epoch_ms = scenario.script->programs.epoch_ms;
-  } else if (scenario.programs.has_programs()) {
-    programs.clients = scenario.programs.clients == 0 ? kDefaultClients : scenario.programs.clients;
-    programs.seed = config.seed;
-    if (scenario.programs.kills && programs.kill_parts == 0) programs.kill_parts = kWhole / 20;
-    if (scenario.programs.kills && programs.sigkill_parts == 0) programs.sigkill_parts = kWhole / 4;
-    if (scenario.programs.restarts && programs.sigterm_parts == 0)
-      programs.sigterm_parts = kWhole / 2;
-    if (scenario.programs.refuses && programs.refuse_parts == 0)
-      programs.refuse_parts = kWhole * 3 / 100;
-    if (scenario.programs.silences && programs.silence_parts == 0)
-      programs.silence_parts = kWhole / 50;
-    if (scenario.programs.client.empty()) programs.clients = 1;
-    if (!scenario.programs.service.empty())
-      programs.services =
-          scenario.programs.services == 0 ? kDefaultServices : scenario.programs.services;
-  }
-  WorkloadConfig& work = config.workload;
-  if (config.has_unrecorded_writes()) work.connections.clients = 0;
-  if (!config.has_programs()) return;
-  work.clients =
-      std::max<std::int64_t>(work.clients, CountPrograms(programs.clients, programs.services));
-  work.lock_clients = 0;
-  work.burst.on_parts = {};
-  work.change_members_rate = 0;
 }
 
 bool MayLeaveOutMembers(const RunConfig& config) {

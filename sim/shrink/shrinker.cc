@@ -306,7 +306,22 @@ bool Shrinker::KeepOneSignalAndFault() {
          });
 }
 
-// Each candidate starts the programs, which takes far longer than its simulation. So only faults are removed.
+// All at once, so that they stay within the run's bound. What remains hints at the skew that the programs tolerate.
+bool Shrinker::HalveClockErrors() {
+  bool any = false;
+  while (!out_of_time_()) {
+    RunConfig config = best_;
+    for (ProgramFault& fault : config.script->programs.faults) {
+      const std::int64_t half_ms = fault.clock_error_ns / kMoment / 2;
+      if (half_ms != 0) fault.clock_error_ns = half_ms * kMoment;
+    }
+    if (config.script == best_.script || !TryOne(std::move(config))) break;
+    any = true;
+  }
+  return any;
+}
+
+// Each candidate starts the programs, which takes far longer than its simulation. So little else than removing faults is tried.
 void Shrinker::RunWithPrograms() {
   for (bool any = true; any && !out_of_time_();) {
     any = Pass("calm", &Shrinker::Calm);
@@ -319,6 +334,7 @@ void Shrinker::RunWithPrograms() {
     any |= Reduce(NodeLines, WithoutNodeDeviations, 1);
     any |= Reduce(Frames, WithoutFrames, 1);
   }
+  Pass("clocks", &Shrinker::HalveClockErrors);
   finished_ = !out_of_time_();
 }
 

@@ -78,6 +78,7 @@ class Shrinker {
   void RunWithPrograms();
   bool KeepOneProgramFault();
   bool KeepOneSignalAndFault();
+  bool HalveClockErrors();
   bool Truncate();
   bool Calm();
   bool Smooth();

@@ -76,8 +76,9 @@ LAYER_OF_PROGRAMS_PART = {'preload': 'preload', 'scenario': 'scenario', 'report'
                           'monitor': 'machine', 'client': 'client', 'host': 'cli'}
 # All that the rest of the simulator may include of sim/programs/.
 PROGRAMS_INTERFACE = ['sim/programs/' + name for name in [
-    'scenario/program_script.h', 'scenario/program_text.h', 'scenario/hazard_kinds.h', 'report/program_story.h',
-    'monitor/program_monitor.h', 'client/programs.h', 'client/request_figures.h', 'host/program_runs.h', 'host/program_date.h']]
+    'scenario/program_config.h', 'scenario/program_script.h', 'scenario/program_text.h', 'scenario/hazard_kinds.h',
+    'report/program_story.h', 'monitor/program_monitor.h', 'client/programs.h', 'client/request_figures.h',
+    'host/program_runs.h', 'host/program_date.h']]
 # They start users' programs, or run inside them.
 PROGRAM_PROCESSES = ['sim/programs/host/*', 'sim/programs/preload/*']
 

@@ -135,6 +135,9 @@ bool ProgramClient::OnOwnTimer(ProgramTimer timer, std::uint32_t token) {
     if (state_.is_idle) state_.Trace("starts again");
     state_.is_running = true;
     is_starting_ = false;
+    if (!std::exchange(has_started_, true) && state_.meets_faults()) {
+      if (const auto offset = state_.faults.ClockOffset()) state_.BeginFault(*offset);
+    }
     started_ns_ = now;
     state_.FaultAt(ProgramFault::kStart);
     CheckDeadlines();

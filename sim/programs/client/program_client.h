@@ -73,6 +73,7 @@ class ProgramClient {
   std::optional<std::int64_t> kill_at_ns_;   // after SIGTERM
   std::optional<std::int64_t> down_for_ns_;  // after its exit, if it is to start again
   bool is_starting_ = false;
+  bool has_started_ = false;
   bool is_blocked_ = false;  // see ProgramWait
   bool has_exited_ = false;
   bool has_really_slept_ = false;

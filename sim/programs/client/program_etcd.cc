@@ -78,7 +78,7 @@ void EtcdLink::Send(ProgramStep step, RecordedAs /*place*/) {
   for (const EtcdTap::Message& message : tap_->OnSent(step.arguments[0])) {
     if (!message.is_request) {
       End(message.request.value(), message.text);
-    } else if (const Call& call = Begin(message, step); !fault) {
+    } else if (const Call& call = Begin(message, step); !fault || fault->is_of_clock()) {
       fault = call.fault;
     }
   }
@@ -138,6 +138,8 @@ bool EtcdLink::ApplyBeforeSending(const ProgramFault& fault, std::int64_t& delay
     case ProgramFault::Kind::kIdleClose:
     case ProgramFault::Kind::kSigterm:
     case ProgramFault::Kind::kSigkill:
+    case ProgramFault::Kind::kClockOffset:
+    case ProgramFault::Kind::kClockStep:
       break;
   }
   return true;

@@ -55,6 +55,10 @@ const char* ScenarioKeyOf(ProgramFault::Kind kind) {
       return "programs.sigterm";
     case ProgramFault::Kind::kSigkill:
       return "programs.sigkill";
+    case ProgramFault::Kind::kClockOffset:
+      return "programs.clock_offset";
+    case ProgramFault::Kind::kClockStep:
+      return "programs.clock_step";
   }
   UNREACHABLE("closed list");
 }
@@ -76,7 +80,7 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
   std::optional<ProgramFault> fault;
   if (const auto& script = shared_.config.script) {
     const auto strikes = [&](const ProgramFault& one) {
-      return one.client == program_ && !one.is_signal() &&
+      return one.client == program_ && !one.is_signal() && one.kind != kClockOffset &&
              (one.command.empty() ? one.nth == commands_
                                   : one.command == name && one.nth == nth_of_name) &&
              exposure >= (one.kind == kPause ? Exposure::kPause : Exposure::kAll);
@@ -96,6 +100,7 @@ std::optional<ProgramFault> ProgramFaults::Next(const ProgramStep& command, Expo
   // Idle connections are counted as they end.
   if (fault && fault->kind != kIdleClose) shared_.injected.Add(ScenarioKeyOf(fault->kind));
   if (fault && (fault->kind == kKillBefore || fault->kind == kKillAfter)) ++kills_;
+  if (fault && fault->kind == kClockStep) clock_error_ns_ = fault->clock_error_ns;
   return fault;
 }
 
@@ -105,7 +110,8 @@ std::optional<ProgramFault> ProgramFaults::NextAt(const std::string& moment, Exp
   std::optional<ProgramFault> fault;
   if (const auto& script = shared_.config.script) {
     for (const ProgramFault& one : script->programs.faults) {
-      if (one.client == program_ && one.command == moment && one.nth == nth) fault = one;
+      if (one.client == program_ && one.command == moment && one.nth == nth && !one.is_of_clock())
+        fault = one;
     }
   } else if (shared_.now() < shared_.config.time.horizon_ns) {
     const std::uint64_t bits = Mix(choice_.At(nth), DigestOf(moment).value);
@@ -121,6 +127,48 @@ std::optional<ProgramFault> ProgramFaults::NextAt(const std::string& moment, Exp
   if (shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
   shared_.injected.Add(ScenarioKeyOf(fault->kind));
   return fault;
+}
+
+std::optional<ProgramFault> ProgramFaults::ClockOffset() {
+  using enum ProgramFault::Kind;
+  std::optional<ProgramFault> fault;
+  if (const auto& script = shared_.config.script) {
+    for (const ProgramFault& one : script->programs.faults) {
+      if (one.client == program_ && one.kind == kClockOffset) fault = one;
+    }
+  } else {
+    fault = DrawOfClock(kClockOffset,
+                        Choice(shared_.seed, "program.clock", ClientKey(program_)).Bits());
+    if (fault) fault->command = ProgramFault::kStart;
+    if (fault && shared_.recording != nullptr) shared_.recording->programs.faults.push_back(*fault);
+  }
+  if (!fault) return fault;
+  clock_error_ns_ = fault->clock_error_ns;
+  shared_.injected.Add(ScenarioKeyOf(kClockOffset));
+  return fault;
+}
+
+std::optional<ProgramFault> ProgramFaults::DrawOfClock(ProgramFault::Kind kind,
+                                                       std::uint64_t bits) const {
+  const bool is_step = kind == ProgramFault::Kind::kClockStep;
+  if (!Happens(is_step ? config_.clock_step_parts : config_.clock_offset_parts, Mix(bits, 0)))
+    return std::nullopt;
+  // In a run, the clocks are all ahead, all behind, or on both sides.
+  const std::int64_t bound_ms = config_.clock_skew_ns / Milliseconds(1).ns;
+  const std::int64_t ahead_ms =
+      bound_ms * Choice(shared_.seed, "program.clock_interval", kWholeRun).Between(0, 2) / 2;
+  const std::int64_t behind_ms = bound_ms - ahead_ms;
+  const bool is_ahead = behind_ms == 0 || (ahead_ms > 0 && Below(Mix(bits, 1), 2) == 0);
+  std::int64_t size_ms = is_ahead ? ahead_ms : behind_ms;
+  // Half of the errors are as large as the bound allows.
+  if (size_ms > 0 && Below(Mix(bits, 2), 2) == 0)
+    size_ms = Sample({DistKind::kLog, 1, 1, size_ms}, Mix(bits, 3));
+  std::int64_t error_ns = Milliseconds(is_ahead ? size_ms : -size_ms).ns;
+  // A time service also corrects a clock.
+  if (error_ns == clock_error_ns_ || (clock_error_ns_ != 0 && Below(Mix(bits, 4), 4) == 0))
+    error_ns = 0;
+  if (error_ns == clock_error_ns_) return std::nullopt;
+  return ProgramFault{.client = program_, .kind = kind, .clock_error_ns = error_ns};
 }
 
 std::optional<ProgramFault> ProgramFaults::DrawOfConnection(std::uint64_t bits) const {
@@ -167,7 +215,7 @@ std::optional<ProgramFault> ProgramFaults::Draw(const ProgramStep& command,
   std::optional<ProgramFault> other = DrawOfConnection(Bits(13));
   if (other && other->kind == kSilentRequest && is_heads) other->kind = kSilentReply;
   if (!other && Happens(config_.idle_close_parts, Bits(15))) return fault(kIdleClose, 0);
-  return other;
+  return other ? other : DrawOfClock(kClockStep, Bits(16));
 }
 
 std::int64_t ProgramFaults::DrawDelay(const ProgramStep& command) const {

@@ -2,6 +2,7 @@
 //
 // Model: a pause or a hold often just outlasts a TTL that the program has set, or the timeout of the command. A TTL of more
 //   than a minute counts only if its key looks like a lock, because other data would be gone before the check.
+//   The errors of all clocks of a run lie in one interval, which is `programs.clock_skew` long and contains 0.
 // Invariants: neither keys nor values are part of a random choice's key.
 // Units: virtual nanoseconds.
 #pragma once
@@ -36,6 +37,8 @@ class ProgramFaults {
   std::optional<ProgramFault> Next(const ProgramStep& command, Exposure exposure);
   // At ProgramFault::kStart, kGreeting or kEvent.
   std::optional<ProgramFault> NextAt(const std::string& moment, Exposure exposure);
+  // Before its first start.
+  std::optional<ProgramFault> ClockOffset();
   std::uint64_t commands() const { return commands_; }
 
   // Looks up the TTLs that a write has left.
@@ -47,6 +50,7 @@ class ProgramFaults {
   std::optional<ProgramFault> DrawOfConnection(std::uint64_t bits) const;
   std::optional<ProgramFault> Draw(const ProgramStep& command, Exposure exposure) const;
   std::uint64_t Bits(std::uint64_t question) const { return Mix(choice_.At(commands_), question); }
+  std::optional<ProgramFault> DrawOfClock(ProgramFault::Kind kind, std::uint64_t bits) const;
   std::int64_t DrawDelay(const ProgramStep& command) const;
 
   ClientContext& clients_;
@@ -59,6 +63,7 @@ class ProgramFaults {
   std::map<std::string, std::uint64_t> commands_by_name_;
   std::deque<std::int64_t> ttls_ns_;  // the last few that differ
   std::uint32_t kills_ = 0;
+  std::int64_t clock_error_ns_ = 0;
 };
 
 }  // namespace quorate::sim

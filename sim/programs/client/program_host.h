@@ -57,6 +57,8 @@ class ProgramHost {
   virtual ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) = 0;
   // Its ports refuse connections until then.
   virtual void Refuse(std::uint32_t program, std::int64_t until_ns) = 0;
+  // From now on, through restarts, its wall clock is so far ahead of the true time.
+  virtual void SetClockError(std::uint32_t program, std::int64_t error_ns) = 0;
   // The program has failed. Returns a step of the kind kDiagnosis if a service's port or a blocked client may explain that.
   virtual std::optional<ProgramStep> Diagnose(std::uint32_t program) = 0;
   // It is blocked, and no other program can act. Unless it wakes by itself, its next step is of the kind kHang.

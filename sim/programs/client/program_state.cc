@@ -141,6 +141,10 @@ std::optional<ProgramFault> ProgramState::FaultAt(const char* moment) {
 }
 
 void ProgramState::BeginFault(const ProgramFault& fault) {
+  if (fault.is_of_clock()) {
+    Trace(Cat("has its clock set ", DescribeClockError(fault.clock_error_ns)));
+    return context.host.SetClockError(number, fault.clock_error_ns);
+  }
   faults_end_ns = std::max(faults_end_ns, shared.now() + fault.for_ns);
   context.faults_end_ns = std::max(context.faults_end_ns, faults_end_ns);
   context.last_fault = fault;

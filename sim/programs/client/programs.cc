@@ -30,6 +30,7 @@ class RecordedPrograms final : public ProgramHost {
   }
   void Freeze(std::uint32_t /*program*/) override {}
   void Refuse(std::uint32_t /*program*/, std::int64_t /*until_ns*/) override {}
+  void SetClockError(std::uint32_t /*program*/, std::int64_t /*error_ns*/) override {}
   std::optional<ProgramStep> Diagnose(std::uint32_t /*program*/) override { return diagnosis_; }
   void SuspectHang(std::uint32_t /*program*/) override {}
   std::vector<std::uint32_t> TakeWoken() override { return {}; }

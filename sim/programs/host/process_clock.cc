@@ -135,6 +135,8 @@ void ProcessClock::SetTime(std::int64_t now_ns) {
     run.last_reading_ns = std::max<std::int64_t>(run.last_reading_ns, now_ns + lead_ns_);
 }
 
+void ProcessClock::SetError(std::int64_t error_ns) { page_->wall_error_ns = error_ns; }
+
 void ProcessClock::OnCommand(const std::vector<std::string>& arguments) {
   const bool sleeps = !arguments.empty() && absl::EqualsIgnoreCase(arguments[0], "SIM.SLEEP");
   lead_ns_ = sleeps ? run_.page_->last_reading_ns - run_.page_->now_ns : 0;

@@ -67,6 +67,8 @@ class ProcessClock {
   void AddTo(SupervisedProcess::Environment& environment, const std::string& directory) const;
   // Of the whole run.
   void SetTime(std::int64_t now_ns);
+  // Of this program's wall clock.
+  void SetError(std::int64_t error_ns);
   // So that SIM.SLEEP lasts no less on the program's clock, which can be a little ahead.
   void OnCommand(const std::vector<std::string>& arguments);
   Timers timers() const;

@@ -95,6 +95,7 @@ absl::Status ProcessHost::Start(std::uint32_t number, const std::string& command
     if (!made.ok()) return made.status();
     clock = *std::move(made);
     clock->SetTime(now_ns_);
+    clock->SetError(program.clock_error_ns);
     clock->AddTo(environment, commands_.directory);
   }
   auto process = SupervisedProcess::Start(command, environment);
@@ -274,6 +275,12 @@ void ProcessHost::Refuse(std::uint32_t number, std::int64_t until_ns) {
   Program& program = programs_[number];
   program.refused_until_ns = std::max(program.refused_until_ns, until_ns);
   if (program.running) program.running->sockets().Refuse();
+}
+
+void ProcessHost::SetClockError(std::uint32_t number, std::int64_t error_ns) {
+  Program& program = programs_[number];
+  program.clock_error_ns = error_ns;
+  if (program.running) program.running->SetClockError(error_ns);
 }
 
 void ProcessHost::Deliver(std::uint32_t program, const ProgramInput& input) {

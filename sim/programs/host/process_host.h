@@ -29,6 +29,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
   void Freeze(std::uint32_t program) override;
   ProgramStep Kill(std::uint32_t program, std::int64_t now_ns) override;
   void Refuse(std::uint32_t program, std::int64_t until_ns) override;
+  void SetClockError(std::uint32_t program, std::int64_t error_ns) override;
   std::optional<ProgramStep> Diagnose(std::uint32_t program) override;
   void SuspectHang(std::uint32_t program) override;
   std::vector<std::uint32_t> TakeWoken() override;
@@ -39,6 +40,7 @@ class ProcessHost final : public ProgramHost, private ProcessPeers {
     std::uint32_t restarts = 0;
     std::uint32_t connections = 0;  // before the last restart
     std::int64_t refused_until_ns = 0;
+    std::int64_t clock_error_ns = 0;
     std::int64_t started_ns = 0;
     bool has_listened = false;  // on its port, at any look so far
   };

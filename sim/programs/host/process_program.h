@@ -52,6 +52,9 @@ class ProcessProgram {
   absl::StatusOr<ProgramAction> Next();
   void Freeze();
   ProgramStep Summary();
+  void SetClockError(std::int64_t error_ns) {
+    if (clock_) clock_->SetError(error_ns);
+  }
   void SuspectHang() { suspected_at_cpu_ns_ = cpu_ns_; }
 
   // In another program's turn: waits until it is blocked, and fires none of its timers. Returns whether it has run.

@@ -6,6 +6,8 @@
 #include <ctime>
 
 #include "absl/strings/match.h"
+#include "sim/programs/scenario/program_config.h"
+#include "sim/scenario/units.h"
 
 namespace quorate::sim {
 namespace {
@@ -44,13 +46,29 @@ std::string RenderProgramDate(std::int64_t date_ms) {
   return text.data();
 }
 
+std::optional<std::int64_t> ParseClockSkew(const std::string& text) {
+  if (text == "0") return 0;
+  const absl::StatusOr<Json> json = ParseJson(QuoteJson(text));
+  const std::int64_t skew_ns = json.ok() ? ParseScalar(Unit::kDuration, *json).value_or(-1) : -1;
+  return skew_ns >= 0 && skew_ns <= kMaxClockSkewNs ? std::optional(skew_ns) : std::nullopt;
+}
+
+std::string RenderClockSkew(std::int64_t skew_ns) {
+  std::string text = Render(Unit::kDuration, skew_ns);
+  std::erase(text, '"');
+  return text;
+}
+
 ProgramCommands WithDefaultDate(const std::vector<Scenario>& scenarios) {
   ProgramCommands commands = scenarios.at(0).programs;
   if (commands.date_ms) return commands;
   if (commands.is_paced || commands.has_real_clock) {
     commands.date_ms = kRealDate;
   } else if (std::ranges::any_of(scenarios, [](const Scenario& one) { return !one.script; })) {
-    commands.date_ms = (RealDateMs() / 1'000 + 1) * 1'000;  // no file is newer
+    std::int64_t skew_ns = 0;
+    for (const Scenario& one : scenarios) skew_ns = std::max(skew_ns, MaxClockSkewOf(one));
+    // No file or certificate is newer.
+    commands.date_ms = ((RealDateMs() + skew_ns / Milliseconds(1).ns) / 1'000 + 1) * 1'000;
   }
   return commands;
 }

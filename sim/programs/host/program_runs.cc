@@ -82,6 +82,16 @@ std::optional<std::string> DeviationFrom(const ProgramScript& recorded, const Pr
   return std::nullopt;
 }
 
+std::int64_t ClockSkewIn(const ProgramScript& programs) {
+  std::int64_t ahead_ns = 0;
+  std::int64_t behind_ns = 0;
+  for (const ProgramFault& fault : programs.faults) {
+    ahead_ns = std::max(ahead_ns, fault.clock_error_ns);
+    behind_ns = std::max(behind_ns, -fault.clock_error_ns);
+  }
+  return ahead_ns + behind_ns;
+}
+
 std::string DescribeProgramStep(const ProgramStep& step) {
   return step.arguments.empty() ? Cat("exited with code ", step.exit_code)
                                 : "sent " + RenderCommand(step.arguments);
@@ -135,6 +145,11 @@ absl::Status AttachPrograms(const ProgramCommands& commands, Scenario& scenario)
         (commands.services != 0 && commands.services != services))
       return absl::InvalidArgumentError(
           Cat("--services: ", scenario.file, " was recorded with ", services));
+    const std::int64_t skew_ns = ClockSkewIn(scenario.script->programs);
+    if (skew_ns > commands.clock_skew_ns.value_or(skew_ns))
+      return absl::InvalidArgumentError(Cat("--clock-skew: the clocks in ", scenario.file,
+                                            " differ by ", RenderClockSkew(skew_ns),
+                                            "; run new seeds instead"));
   }
   scenario.programs = commands;
   // Shards of different programs are of different suites.
@@ -161,6 +176,7 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
   add("--program-timeout",
       commands.timeout_s == ProgramCommands().timeout_s ? "" : Cat(commands.timeout_s));
   add("--date", commands.date_ms ? RenderProgramDate(*commands.date_ms) : "");
+  add("--clock-skew", commands.clock_skew_ns ? RenderClockSkew(*commands.clock_skew_ns) : "");
   if (commands.kills) options.emplace_back("--kill");
   if (commands.restarts) options.emplace_back("--restart");
   if (commands.refuses) options.emplace_back("--refuse");

@@ -78,6 +78,7 @@ struct RunPage {
 
 // Of one program. All zeros at first.
 struct ClockPage {
+  std::atomic<std::int64_t> wall_error_ns;  // by which its wall clock is ahead of the run's
   std::uint64_t random_seed;
   std::atomic<std::uint64_t> random_words;      // handed out so far
   std::atomic<bool> has_other_peers;            // it has connected to an outsider

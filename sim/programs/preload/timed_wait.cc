@@ -121,7 +121,7 @@ std::int64_t StartOf(clockid_t clock) {
     case CLOCK_REALTIME:
     case CLOCK_REALTIME_COARSE:
     case CLOCK_TAI:
-      return PageOfRun().wall_start_ns;
+      return PageOfRun().wall_start_ns + Page()->wall_error_ns;
     case CLOCK_MONOTONIC:
     case CLOCK_MONOTONIC_COARSE:
     case CLOCK_MONOTONIC_RAW:

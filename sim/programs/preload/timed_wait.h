@@ -42,7 +42,7 @@ sim::RunPage& PageOfRun();
 // Not before any reading of the clock so far.
 std::int64_t Now();
 sim::ClockTimer& ClaimTimer();
-// What the clock shows at the start of the run; negative if it is not simulated.
+// What the clock, with its present error, shows at the start of the run; negative if it is not simulated.
 std::int64_t StartOf(clockid_t clock);
 // kNoDeadline: the call is to be forwarded, because there is no page, or its timeout is absent, zero, invalid or endless.
 std::int64_t DeadlineIn(std::int64_t ns);

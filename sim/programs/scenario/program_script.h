@@ -16,6 +16,8 @@ namespace quorate::sim {
 inline constexpr std::uint32_t kMaxProgramClients = 64;
 // The Unix time at which a run starts, unless it has a date of its own: a day in 2023.
 inline constexpr std::int64_t kDefaultEpochMs = 1'700'000'000'000;
+inline constexpr std::int64_t kRealDate = 0;  // --date now
+inline constexpr std::int64_t kMaxClockSkewNs = 24 * 3'600'000'000'000;
 inline constexpr std::uint32_t kMaxProgramServices = 16;
 inline constexpr std::int64_t kProgramsVersion = 5;  // stored: docs/reference/formats.md
 
@@ -41,15 +43,16 @@ struct ProgramCommands {
   std::string setup = {};
   std::string client = {};  // empty: one client waits until time.horizon
   std::string service = {};
-  std::string ready = {};      // empty: the probe waits for the services' ports
-  std::uint32_t services = 0;  // 0: the default
-  bool refuses = false;        // --refuse, like `kills`
-  bool silences = false;       // --silence, likewise
-  bool restarts = false;       // --restart, likewise
+  std::string ready = {};                          // empty: the probe waits for the services' ports
+  std::uint32_t services = 0;                      // 0: the default
+  bool refuses = false;                            // --refuse, like `kills`
+  bool silences = false;                           // --silence, likewise
+  bool restarts = false;                           // --restart, likewise
+  std::optional<std::int64_t> clock_skew_ns = {};  // --clock-skew, instead of programs.clock_skew
   std::string check = {};
   std::uint32_t clients = 0;  // 0: the default
   std::uint64_t timeout_s = 10;
-  // --date: the Unix time at which the programs start, or kRealDate (sim/programs/host/program_date.h).
+  // --date: the Unix time at which the programs start, or kRealDate.
   std::optional<std::int64_t> date_ms = {};
   bool kills = false;  // --kill: clients are killed even if the scenario has no programs.kill
   bool is_concurrent = false;   // --concurrent: two runs of one seed may differ
@@ -59,7 +62,7 @@ struct ProgramCommands {
 };
 
 // It strikes one command of a client or a service: a Redis command that is no greeting, or the bytes that complete an etcd request.
-// A signal strikes a service at a time instead.
+// A signal strikes a service at a time instead, and a clock's offset strikes a program before its first start.
 struct ProgramFault {
   enum class Kind : std::uint8_t {
     kPause,        // the command runs; the client is frozen for `for_ns` before it sees the reply
@@ -76,6 +79,8 @@ struct ProgramFault {
     kIdleClose,      // the reply arrives, and then all idle connections of the program end
     kSigterm,        // the service starts again `for_ns` after its exit
     kSigkill,        // likewise
+    kClockOffset,    // the program's wall clock is `clock_error_ns` ahead of the true time
+    kClockStep,      // it is set to that error while the command is in flight
   };
   // In the place of a command's name: the other moments at which connections are refused or fall silent.
   static constexpr const char* kStart = "start";
@@ -84,6 +89,7 @@ struct ProgramFault {
   static constexpr const char* kTime = "time";    // of a signal
 
   bool is_signal() const { return kind == Kind::kSigterm || kind == Kind::kSigkill; }
+  bool is_of_clock() const { return kind == Kind::kClockOffset || kind == Kind::kClockStep; }
 
   std::uint32_t client = 0;
   // Counts from 0, through restarts, the client's commands with the name `command`; all of them if that is empty.
@@ -94,6 +100,9 @@ struct ProgramFault {
   // ---- since version 4
   bool resets = false;     // the connections that it ends get a TCP reset, and not an end of file
   std::int64_t at_ns = 0;  // of a signal
+  // ---- since version 5
+  // Negative: it is behind. It does not add to earlier errors, so a run stays within its bound if any of them is removed.
+  std::int64_t clock_error_ns = 0;
   friend bool operator==(const ProgramFault&, const ProgramFault&) = default;
 };
 

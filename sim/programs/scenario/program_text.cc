@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <optional>
 
 #include "absl/strings/ascii.h"
@@ -17,9 +18,10 @@
 namespace quorate::sim {
 
 constexpr auto JsonWords(ProgramFault::Kind) {
-  return std::array{"pause",        "lost_request", "lost_reply", "pause_before", "hold",
-                    "late_request", "kill_before",  "kill_after", "refuse",       "silent_request",
-                    "silent_reply", "idle_close",   "sigterm",    "sigkill"};
+  return std::array{"pause",   "lost_request",   "lost_reply",   "pause_before",
+                    "hold",    "late_request",   "kill_before",  "kill_after",
+                    "refuse",  "silent_request", "silent_reply", "idle_close",
+                    "sigterm", "sigkill",        "clock_offset", "clock_step"};
 }
 constexpr auto JsonWords(ProgramClock) { return std::array{"simulated", "real", "paced"}; }
 
@@ -65,6 +67,7 @@ class ProgramCodec : public JsonCodec<ProgramCodec> {
     field("for", self.for_ns, kOptional, AsDuration());
     field("reset", self.resets, kOptional);
     field("at_ns", self.at_ns, kOptional, kAsNanoseconds);
+    field("clock_error", self.clock_error_ns, kOptional, AsDuration(-kMaxClockSkewNs));
   }
 
   void Fields(MaybeConst<ProgramStep> auto& self, auto& field) {
@@ -216,6 +219,11 @@ std::string RenderRequest(const ProgramStep& step) {
   return RenderCommand(step.arguments);
 }
 
+std::string DescribeClockError(std::int64_t error_ns) {
+  if (error_ns == 0) return "to the true time";
+  return Cat(std::abs(error_ns) / 1'000'000, " ms ", error_ns > 0 ? "ahead" : "behind");
+}
+
 std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs) {
   std::string command =
       Cat("its ", fault.command.empty() ? "command" : fault.command, " #", fault.nth);
@@ -266,6 +274,11 @@ std::string DescribeFault(const ProgramFault& fault, const ProgramScript& progra
       return Cat(client, " gets SIGTERM at ", time, ", and starts again ", span, " after its exit");
     case ProgramFault::Kind::kSigkill:
       return Cat(client, " is killed at ", time, ", and is down for ", span);
+    case ProgramFault::Kind::kClockOffset:
+      return Cat(client, " starts with its clock set ", DescribeClockError(fault.clock_error_ns));
+    case ProgramFault::Kind::kClockStep:
+      return Cat(client, " has its clock set ", DescribeClockError(fault.clock_error_ns),
+                 " during ", command);
   }
   UNREACHABLE("closed list");
 }

@@ -24,6 +24,8 @@ std::string RenderCommand(const std::vector<std::string>& arguments);
 std::string RenderRequest(const ProgramStep& step);
 // "c0 loses the reply to its command #4, INCR "hits""
 std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs);
+// "1500 ms ahead"
+std::string DescribeClockError(std::int64_t error_ns);
 // Replaces the hexadecimal escapes of quotes, backslashes and white space with those of C.
 std::string WithShortEscapes(const std::string& text);
 
