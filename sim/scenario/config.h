@@ -367,6 +367,7 @@ struct ProgramsConfig {
   std::int64_t clock_skew_ns = 0;
   std::int64_t clock_offset_parts = 0;  // per program
   std::int64_t clock_step_parts = 0;
+  std::int64_t calm_parts = 0;  // per run
   // Not from keys of the file:
   std::uint32_t services = 0;
   std::uint32_t clients = 0;

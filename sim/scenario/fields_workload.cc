@@ -161,6 +161,9 @@ void AddProgramFields(std::vector<Field>& fields) {
       Chance("0.5"), "Share of the clients and services that start with a wrong clock.");
   Add(fields, "programs.clock_step", PerRun{Into(Programs, &ProgramsConfig::clock_step_parts)},
       Chance("0.03"), "Share of a client's commands during which its clock steps.");
+  Add(fields, "programs.calm", PerRun{Into(Programs, &ProgramsConfig::calm_parts)}, Chance("0"),
+      "Share of the runs without random faults of the cluster, and with only one kind of the "
+      "faults above, at its highest rate.");
   Add(fields, "programs.recovery", InOut(Programs, &ProgramsConfig::recovery_ns), Span("\"15s\""),
       "Time without any fault that services get before the check.");
   Add(fields, "programs.deadline", InOut(Programs, &ProgramsConfig::deadline_ns),

@@ -167,6 +167,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   DrawSmallLimits(scenario.variation, config);
   if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);
   AddPrograms(scenario, config);
+  if (IsCalmRun(scenario, config)) return DrawCalmRun(scenario, seed);
   config.zones = scenario.zones;
   if (!config.zones.empty()) ExpandZones(config);
   if (scenario.script) {

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "sim/scenario/ablation.h"
 #include "sim/scenario/fields.h"
 
 namespace quorate::sim {
@@ -16,6 +19,39 @@ std::size_t PlaceOfField(std::string_view path) {
 
 std::int64_t HighestSetting(const Scenario& scenario, std::string_view path) {
   return HighestOf(scenario.settings[PlaceOfField(path)].value.mean);
+}
+
+void KeepOneKindOfFault(const Scenario& scenario, RunConfig& config) {
+  struct Kind {
+    const char* path;
+    std::int64_t& parts;
+    bool is_possible = true;
+  };
+  ProgramsConfig& programs = config.programs;
+  std::vector<std::pair<std::int64_t*, std::int64_t>> choices;  // each with its highest rate
+  for (const Kind& kind : std::initializer_list<Kind>{
+           {"programs.lost_request", programs.lost_request_parts},
+           {"programs.lost_reply", programs.lost_reply_parts},
+           {"programs.pause", programs.pause_parts},
+           {"programs.hold", programs.hold_parts},
+           {"programs.late_request", programs.late_request_parts},
+           {"programs.kill", programs.kill_parts},
+           {"programs.refuse", programs.refuse_parts},
+           {"programs.silence", programs.silence_parts},
+           {"programs.idle_close", programs.idle_close_parts},
+           {"programs.sigterm", programs.sigterm_parts, programs.services > 0},
+           {"programs.sigkill", programs.sigkill_parts, programs.services > 0},
+           {"programs.clock_offset", programs.clock_offset_parts, programs.clock_skew_ns > 0},
+           {"programs.clock_step", programs.clock_step_parts, programs.clock_skew_ns > 0}}) {
+    // An option such as --kill may have set it.
+    const std::int64_t highest = std::max(kind.parts, HighestSetting(scenario, kind.path));
+    if (kind.is_possible && highest > 0) choices.emplace_back(&kind.parts, highest);
+    kind.parts = 0;
+  }
+  if (choices.empty()) return;
+  const std::uint64_t bits = Prf(config.seed, NameKey("programs.calm.kind"), kWholeRun, 0);
+  const auto& [parts, highest] = choices[Below(bits, choices.size())];
+  *parts = highest;
 }
 
 }  // namespace
@@ -56,6 +92,22 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
   work.lock_clients = 0;
   work.burst.on_parts = {};
   work.change_members_rate = 0;
+}
+
+bool IsCalmRun(const Scenario& scenario, const RunConfig& config) {
+  return config.has_programs() && !scenario.script &&
+         Happens(config.programs.calm_parts,
+                 Prf(config.seed, NameKey("programs.calm.run"), kWholeRun, 0));
+}
+
+RunConfig DrawCalmRun(Scenario scenario, std::uint64_t seed) {
+  // Its error would be about the weights of the workload, which the programs replace.
+  Ablate({scenario.ignored, {"clocks", "network", "disk", "process"}, scenario.variation}, scenario)
+      .IgnoreError();
+  scenario.settings[PlaceOfField("programs.calm")] = {};
+  RunConfig config = Draw(scenario, seed);
+  KeepOneKindOfFault(scenario, config);
+  return config;
 }
 
 std::int64_t MaxClockSkewOf(const Scenario& scenario) {
