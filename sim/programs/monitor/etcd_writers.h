@@ -1,7 +1,8 @@
 // sim/programs/monitor/etcd_writers.h — names the etcd call that wrote each value, once a run has ended.
 //
-// Model: it is a call that writes and was pending at the value's node. One that names the key is preferred, and then the
-//   latest. If calls of different programs fit equally, the writer is not certain.
+// Model: it is a call that was pending at the value's node, and whose request names what the log entry names: the key, the
+//   range, the lock or the revoked lease. One with the value is preferred, and then the latest. The writer is not certain if
+//   calls of different programs fit equally, or if the key can only be in the part of a long request that was not kept.
 #pragma once
 #include <vector>
 

@@ -10,7 +10,7 @@ namespace {
 
 using WrittenRows = std::map<std::string, std::optional<ModelRow>>;
 
-// For etcd's requests, which the model alone can run. It yields their joint effect.
+// For etcd's requests, which the model alone can run. It yields the joint effect of the entry.
 WrittenRows DifferenceAt(const ReferenceModel& model, const Txn& txn, Index index) {
   const ModelRows before = model.RowsFor(txn, Index(index.value() - 1));
   const ModelRows after = model.RowsFor(txn, index);
@@ -40,6 +40,40 @@ WrittenRows RowsWrittenBy(const ReferenceModel& model, const Txn& txn, const Txn
     if (row) rows[key] = *row;
   }
   return RunReferenceTxn(txn, std::move(rows), rules).writes;
+}
+
+// Whether the lease has ended with the entry at `rules.version`, and had the key until then.
+bool EndsWithLease(const HistoryModel& model, const TxnRules& rules, std::int64_t lease,
+                   const std::string& key) {
+  const history::Result before =
+      model.Answer({history::Read{{key}}}, rules, Index(rules.version.ord - 1)).result;
+  if (before.steps.empty() || before.steps[0].rows.empty() ||
+      before.steps[0].rows[0].lease != lease)
+    return false;
+  return model.Answer({history::InspectLease{lease}}, rules, Index(rules.version.ord))
+             .result.status == history::Status::kLeaseNotFound;
+}
+
+// nullopt: none of the steps can have made the change, so another transaction of the entry has.
+std::optional<HistoryCause> CauseAmong(const history::Steps& steps, const KeyChange& change,
+                                       const HistoryModel& model, const TxnRules& rules) {
+  using enum HistoryCause::Kind;
+  for (const history::Step& step : steps) {
+    const auto* const write = std::get_if<history::Write>(&step);
+    if (write != nullptr && change.value && write->key == change.key)
+      return HistoryCause{kKeyStep, write->lease, change.key};
+    if (change.value) continue;
+    const auto* const erase = std::get_if<history::Erase>(&step);
+    if (erase != nullptr && IsInRange(erase->keys, change.key))
+      return HistoryCause{kKeyStep, 0, std::string(erase->keys.key)};
+    const auto* const revoke = std::get_if<history::Revoke>(&step);
+    if (revoke != nullptr && EndsWithLease(model, rules, revoke->lease, change.key))
+      return HistoryCause{kRevoke, revoke->lease};
+    const auto* const age = std::get_if<history::Age>(&step);
+    if (age != nullptr && EndsWithLease(model, rules, age->lease, change.key))
+      return HistoryCause{kExpiry, age->lease};
+  }
+  return std::nullopt;
 }
 
 // In a strong era, it is a fallback write.
@@ -74,8 +108,12 @@ void KeyChangeReader::ReadEntry(GroupId group, Index index, const Entry& entry,
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i].status > ReplyStatus::kConditionFailed) continue;
     AppliedWrite write{group, node, model->DateAt(index)};
+    const std::optional<history::Steps> steps = HistoryStepsOf(batch.txns[i]);
     for (const auto& [key, row] : RowsWrittenBy(*model, batch.txns[i], rules, earlier)) {
-      write.changes.push_back(row ? KeyChange{key, row->value, row->expiry_ms} : KeyChange{key});
+      KeyChange change = row ? KeyChange{key, row->value, row->expiry_ms} : KeyChange{key};
+      if (steps) change.cause = CauseAmong(*steps, change, model->history(), rules);
+      if (steps && !change.cause) continue;
+      write.changes.push_back(std::move(change));
       earlier[key] = row;
     }
     if (!write.changes.empty()) writes.push_back(std::move(write));

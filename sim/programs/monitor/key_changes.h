@@ -13,6 +13,7 @@
 
 #include "engine/replica.h"
 #include "sim/check/serial_check.h"
+#include "sim/programs/monitor/program_log.h"
 
 namespace quorate::sim {
 
@@ -21,6 +22,7 @@ struct KeyChange {
   std::optional<std::string> value = {};  // nullopt: a delete, unless `keeps_value`
   std::uint64_t expiry_ms = 0;            // 0: none
   bool keeps_value = false;
+  std::optional<HistoryCause> cause = {};
 };
 
 struct AppliedWrite {

@@ -126,10 +126,14 @@ std::vector<KeyPlace> KeysAtFault(const ProgramLog& log, const std::vector<Hazar
 
 std::string RemarkOn(const ProgramLog& log, const LoggedValue& value,
                      std::map<std::uint32_t, const ArrivedCommand*>& last_writes) {
-  if (!value.writer) return value.value ? "" : "not by a client, as when a lease expires";
+  using enum HistoryCause::Kind;
+  std::vector<std::string> remarks;
+  if (const auto& cause = value.cause; cause && cause->kind != kKeyStep)
+    remarks.push_back(
+        Cat("lease ", cause->lease, cause->kind == kExpiry ? " expired" : " was revoked"));
+  if (!value.writer) return JoinTexts(remarks, "; ");
   const ArrivedCommand& writer = log.commands[*value.writer];
   const ArrivedCommand* const last = std::exchange(last_writes[writer.program], &writer);
-  std::vector<std::string> remarks;
   if (const auto holder = TakenOverFrom(log, value))
     remarks.push_back(Cat("the value of c", *holder, " had expired"));
   if (last != nullptr && last->socket != writer.socket && log.closed_before.contains(last->socket))

@@ -54,18 +54,6 @@ bool HasOption(const ArrivedCommand& command, std::string_view name, std::string
 
 // ---- applied_twice -------------------------------------------------------------------------------------
 
-bool HasNumber(std::string_view text, std::string_view number) {
-  for (std::size_t at = text.find(number); at != std::string_view::npos;
-       at = text.find(number, at + 1)) {
-    const std::size_t end = at + number.size();
-    const auto is_part = [&](std::size_t i) {
-      return i < text.size() && absl::ascii_isalnum(static_cast<unsigned char>(text[i]));
-    };
-    if ((at == 0 || !is_part(at - 1)) && !is_part(end)) return true;
-  }
-  return false;
-}
-
 // Whether the writer soon puts the number that it has written into another command.
 bool IsUsedLater(const CommandSequence& sequence, const ArrivedCommand& writer,
                  const LoggedValue& value) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_format.h"
 #include "engine/base/bytes.h"
@@ -48,6 +49,18 @@ std::vector<std::string> KeysNamedBy(const CommandWords& words) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   const std::vector<std::string_view> keys = KeysOf(*info, views);
   return {keys.begin(), keys.end()};
+}
+
+bool HasNumber(std::string_view text, std::string_view number) {
+  for (std::size_t at = text.find(number); at != std::string_view::npos;
+       at = text.find(number, at + 1)) {
+    const std::size_t end = at + number.size();
+    const auto is_part = [&](std::size_t i) {
+      return i < text.size() && absl::ascii_isalnum(static_cast<unsigned char>(text[i]));
+    };
+    if ((at == 0 || !is_part(at - 1)) && !is_part(end)) return true;
+  }
+  return false;
 }
 
 std::string Abridged(std::string_view value) {

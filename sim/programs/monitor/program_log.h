@@ -42,6 +42,14 @@ struct ArrivedCommand {
   bool HasArgument(std::string_view argument) const;
 };
 
+// The step of a history request, such as one of etcd, that changed a key.
+struct HistoryCause {
+  enum class Kind : std::uint8_t { kKeyStep, kRevoke, kExpiry };
+  Kind kind = Kind::kKeyStep;
+  std::int64_t lease = 0;
+  std::string key = {};  // of kKeyStep: the key, or the start of the range that was deleted
+};
+
 struct LoggedValue {
   KeyPlace key;
   std::int64_t at_ns = 0;
@@ -52,6 +60,7 @@ struct LoggedValue {
   std::optional<std::size_t> previous = {};  // of the same key
   NodeId node = {};                          // that took the write
   bool replaces = false;                     // the previous value had not expired or been deleted
+  std::optional<HistoryCause> cause = {};    // nullopt: it is of no history request
 };
 
 struct ProgramLog {
@@ -75,6 +84,8 @@ struct ProgramLog {
 // The keys of one command. Those of a script are the ones that it declares.
 std::vector<std::string> KeysNamedBy(const CommandWords& words);
 bool IsScript(std::string_view name);
+// As a word of its own.
+bool HasNumber(std::string_view text, std::string_view number);
 // The form in which a value is logged.
 std::string Abridged(std::string_view value);
 // One line each, for people.

@@ -40,7 +40,7 @@ bool MayWrite(const CommandWords& words) {
 }
 
 bool CouldHaveWritten(const ArrivedCommand& command, const LoggedValue& value) {
-  return std::ranges::any_of(command.parts, [&](const CommandWords& part) {
+  return !value.cause && std::ranges::any_of(command.parts, [&](const CommandWords& part) {
     const std::string& name = part[0];
     if (IsScript(name)) return true;
     if (name.starts_with("FLUSH")) return !value.value;
@@ -167,6 +167,7 @@ void ProgramMonitor::Log(const AppliedWrite& write) {
     if (log_.values.size() == kMaxLoggedValues) break;
     LoggedValue value{{write.group, change.key}, shared_.now()};
     value.node = write.node;
+    value.cause = change.cause;
     if (change.value) value.value = Abridged(*change.value);
     if (change.expiry_ms != 0)
       value.expires_ns = std::max<std::int64_t>(VirtualTimeOf(change.expiry_ms, shared_.config), 1);
