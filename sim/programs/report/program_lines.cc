@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "sim/programs/scenario/program_text.h"
 #include "sim/scenario/text.h"
 
@@ -40,16 +41,30 @@ std::string TargetOf(std::string_view command) {
   return std::string(whole.substr(0, whole.size() - command.size()));
 }
 
+// Without what changes from one repetition of an error to the next, such as a node or a duration in its text.
+std::string GistOfResult(const std::string& result) {
+  if (result.starts_with("ok") || result.contains("(the reply is lost: ok")) return result;
+  std::string_view rest = result;
+  const std::string_view outcome = TakeWord(rest);
+  const std::string_view code = TakeWord(rest);
+  // ERR stands for any error, and etcd's errors have only a message.
+  if (code != "ERR" && std::ranges::all_of(code, absl::ascii_isupper)) return Cat(outcome, code);
+  std::string text = result;
+  std::erase_if(text, absl::ascii_isdigit);
+  return text;
+}
+
 // Equal for a poll and its repetitions; empty: the command is no poll.
 std::string PollSignatureOf(const ProgramLine& line) {
   static const std::set<std::string_view> kReads = {
       "GET",     "MGET",   "EXISTS", "KV.GET",     "KEYS",     "SCAN",        "WATCH",
       "UNWATCH", "STRLEN", "DBSIZE", "SIM.EVENTS", "KV.Range", "/v3/kv/range"};
   const std::string_view name = std::string_view(line.what).substr(0, line.what.find(' '));
-  if (name == "TTL" || name == "PTTL" || name == "TIME" || name == "SIM.TIME") return line.what;
+  const bool reads_time = name == "TTL" || name == "PTTL" || name == "TIME" || name == "SIM.TIME";
+  if (reads_time && line.result.starts_with("ok")) return line.what;
   const bool has_no_news = kReads.contains(name) || line.result == "ok nil" ||
                            line.result == "ok 0" || !line.result.starts_with("ok");
-  return has_no_news ? Cat(line.group, TargetOf(line.what), line.result) : "";
+  return has_no_news ? Cat(line.group, TargetOf(line.what), GistOfResult(line.result)) : "";
 }
 
 // The trace has the words of a history: "ok", "fail" and "info".
@@ -231,17 +246,21 @@ class ProgramLineReader {
     if (!line.result.starts_with("ok")) line.kind = ProgramLine::Kind::kTrouble;
     // A lease that has expired has none.
     const auto has_ttl = [](const ProgramLine& one) { return one.result.contains("TTL"); };
+    const bool is_renewal = line.what.starts_with("Lease.LeaseKeepAlive ") ||
+                            line.what.starts_with("/v3/lease/keepalive ");
     if (line.what.starts_with("SIM.SLEEP ")) {
       program.sleeps.push_back(lines_.size());
-    } else if (!line.what.starts_with("Lease.LeaseKeepAlive ") &&
-               !line.what.starts_with("/v3/lease/keepalive ")) {
+    } else if (!is_renewal || !line.result.starts_with("ok")) {
+      if (is_renewal) program.renewal.reset();
       Fold(program, line);
     } else if (program.renewal && lines_[*program.renewal].what == line.what &&
-               line.result.starts_with("ok") &&
                has_ttl(line) == has_ttl(lines_[*program.renewal])) {
       Repeat(*program.renewal, line);
     } else {
-      program.renewal = line.result.starts_with("ok") ? std::optional(lines_.size()) : std::nullopt;
+      program.renewal = lines_.size();
+      // A later failure is news again.
+      std::erase_if(program.polls,
+                    [&](const auto& poll) { return lines_[poll.second].what == line.what; });
     }
     program.last_end_ns = line.end_ns;
     lines_.push_back(std::move(line));

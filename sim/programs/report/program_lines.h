@@ -1,6 +1,6 @@
 // sim/programs/report/program_lines.h — a run as its programs saw it: their commands, what struck them, and the cluster's faults.
 //
-// Model: a *poll* is a command that repeats one of its client's last few, with the same reply, while that client gets no
+// Model: a *poll* is a command that repeats one of its client's last few, with the same reply or error code, while that client gets no
 //   news. It is folded into the first of its kind, and so are the sleeps between. Of Raft only new leaders remain.
 // Errors: none; a client's line of an unknown form counts as something that struck it.
 #pragma once
