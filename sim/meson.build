@@ -14,7 +14,7 @@ configure_file(
   configuration: {'HTML': fs.read('report/page.html'), 'CSS': fs.read('report/page.css'), 'JS': fs.read('report/page.js')},
 )
 
-# The linearizability checker and the page that draws its result: all that `quorate verify` needs of the simulator.
+# The linearizability checker and the page that draws its result, and the text of a hash: all that `quorate` needs of the simulator.
 checker_lib = static_library(
   'sim_checker',
   'history/call.cc',
@@ -32,6 +32,7 @@ checker_lib = static_library(
   'history/reference_txn.cc',
   'history/shrink.cc',
   'history/wgl.cc',
+  'report/collection_text.cc',
   'report/history_page.cc',
   'report/page_data.cc',
   'report/text.cc',

@@ -9,6 +9,7 @@
 #include "engine/raft/show.h"
 #include "engine/rows/quota.h"
 #include "sim/check/catalogue_check.h"
+#include "sim/report/collection_text.h"
 #include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
@@ -108,6 +109,12 @@ std::string EntryText(GroupId group, const Entry& entry) {
   return "";
 }
 
+std::string StoredValueText(std::string_view value) {
+  constexpr std::size_t kMaxFieldBytes = 64;
+  const std::optional<Collection> collection = Collection::Parse(value);
+  return collection ? CollectionLine(*collection, kMaxFieldBytes, RenderBytes) : RenderBytes(value);
+}
+
 std::string EntryText(GroupId /*group*/, const OriginEntry& entry) {
   EventualWrites writes;
   if (!DecodeWrites(entry.payload.bytes(), writes)) return "";
@@ -115,7 +122,7 @@ std::string EntryText(GroupId /*group*/, const OriginEntry& entry) {
   for (const EventualWrite& write : writes) {
     const char* const operation = write.is_refresh ? "refresh " : write.value ? "put " : "delete ";
     texts.push_back(Cat(operation, RenderBytes(write.key),
-                        write.value ? Cat(" ", RenderBytes(*write.value)) : "",
+                        write.value ? Cat(" ", StoredValueText(*write.value)) : "",
                         write.expiry_ms == 0 ? "" : Cat(" until ", write.expiry_ms)));
   }
   return JoinTexts(texts, ", ");

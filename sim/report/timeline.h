@@ -81,7 +81,7 @@ struct KeyValue {
   std::int64_t expires_ns = 0;  // 0: never
   bool is_notable = false;
   std::string writer = {};  // "c1", or "c1?" if that is a guess; empty: not known
-  std::string value = {};   // in quotes; empty: the key was deleted
+  std::string value = {};   // in quotes, or a hash or set; empty: the key was deleted
   std::string command = {};
   std::string remark = {};
 };

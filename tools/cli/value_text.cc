@@ -1,15 +1,14 @@
 #include "tools/cli/value_text.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "engine/rows/collection.h"
 #include "node/reply_json.h"
+#include "sim/report/collection_text.h"
 
 namespace quorate::cli {
 namespace {
@@ -18,27 +17,6 @@ namespace {
 std::string QuotedBytes(std::string_view bytes) {
   return "\"" + absl::StrReplaceAll(EscapedBytes(bytes), {{"\"", "\\x22"}, {"  ", " \\x20"}}) +
          "\"";
-}
-
-std::string CollectionLine(const Collection& collection, std::size_t max_bytes) {
-  std::string text = absl::StrCat(NameOf(collection.type()), " {");
-  // Returns whether the bytes fit. Each string counts as at least one byte.
-  const auto append = [&](const char* separator, std::string_view bytes) {
-    text += separator;
-    if (max_bytes > 0) text += QuotedBytes(bytes.substr(0, max_bytes));
-    const std::size_t cost = std::max<std::size_t>(bytes.size(), 1);
-    const bool fits = cost <= max_bytes;
-    max_bytes -= std::min(cost, max_bytes);
-    return fits;
-  };
-  const char* separator = "";
-  for (const CollectionField& field : collection) {
-    if (!append(separator, field.name) ||
-        (collection.type() == CollectionType::kHash && !append(": ", field.value)))
-      return text + "...}";
-    separator = ", ";
-  }
-  return text + "}";
 }
 
 std::string UnlikeCollection(std::string text) {
@@ -78,13 +56,13 @@ nlohmann::ordered_json CollectionJson(const RespReply& reply, const Collection& 
 
 std::string ValueLine(std::string_view value) {
   const std::optional<Collection> collection = Collection::Parse(value);
-  return collection ? CollectionLine(*collection, std::string::npos)
+  return collection ? sim::CollectionLine(*collection, std::string::npos, QuotedBytes)
                     : UnlikeCollection(EscapedBytes(value));
 }
 
 std::string ValueCell(std::string_view value, std::size_t max_bytes) {
   if (const std::optional<Collection> collection = Collection::Parse(value))
-    return CollectionLine(*collection, max_bytes);
+    return sim::CollectionLine(*collection, max_bytes, QuotedBytes);
   return UnlikeCollection(BytesCell(value.substr(0, max_bytes))) +
          (value.size() > max_bytes ? "..." : "");
 }

@@ -192,8 +192,8 @@ std::vector<std::string> KeyHistoryLines(const ProgramLog& log, const std::vecto
           "value ", RenderSeconds(value.at_ns), " ", RenderSeconds(value.expires_ns), " ",
           in_warning.contains(i) || !remark.empty() ? 1 : 0, " ",
           writer == nullptr ? "" : Cat("c", writer->program, value.is_writer_certain ? "" : "?"),
-          "\t", value.value ? QuoteValue(*value.value) : "", "\t",
-          writer == nullptr ? "" : DescribeCommand(*writer), "\t", remark));
+          "\t", value.Text(), "\t", writer == nullptr ? "" : DescribeCommand(*writer), "\t",
+          remark));
     }
   }
   return lines;

@@ -188,12 +188,11 @@ std::optional<Hazard> FindAppliedTwice(const ProgramLog& log,
       if (!both) continue;
       const LoggedValue& a = log.values[both->first];
       const LoggedValue& b = log.values[both->second];
-      return Hazard{
-          kAppliedTwice,
-          Cat(WhoAndWhen(first), " did not learn the outcome of ", DescribeCommand(first),
-              " and sent it again; ", QuoteValue(a.key.second), " became ",
-              QuoteValue(a.value.value_or("")), ", and then ", QuoteValue(b.value.value_or(""))),
-          {both->first, both->second}};
+      return Hazard{kAppliedTwice,
+                    Cat(WhoAndWhen(first), " did not learn the outcome of ", DescribeCommand(first),
+                        " and sent it again; ", QuoteValue(a.key.second), " became ", a.Text(),
+                        ", and then ", b.Text()),
+                    {both->first, both->second}};
     }
   }
   return std::nullopt;
@@ -263,11 +262,11 @@ std::optional<Hazard> FindForeignDelete(const ProgramLog& log,
     const ArrivedCommand& owner = *log.WriterOf(token);
     if (owner.program == writer->program || ClaimBehind(log, sequence, *writer, token) == nullptr)
       continue;
-    return Hazard{kForeignDelete,
-                  Cat(WhoAndWhen(*writer), " ran ", DescribeCommand(*writer), " while ",
-                      QuoteValue(value.key.second), " held ", QuoteValue(token.value.value_or("")),
-                      ", set by ", WhoAndWhen(owner)),
-                  {held.mapped(), i}};
+    return Hazard{
+        kForeignDelete,
+        Cat(WhoAndWhen(*writer), " ran ", DescribeCommand(*writer), " while ",
+            QuoteValue(value.key.second), " held ", token.Text(), ", set by ", WhoAndWhen(owner)),
+        {held.mapped(), i}};
   }
   return std::nullopt;
 }

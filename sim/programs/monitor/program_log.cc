@@ -8,6 +8,7 @@
 #include "engine/base/bytes.h"
 #include "net/resp/table.h"
 #include "sim/programs/scenario/program_text.h"
+#include "sim/report/collection_text.h"
 #include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
@@ -36,6 +37,21 @@ bool ArrivedCommand::HasArgument(std::string_view argument) const {
     }
   }
   return false;
+}
+
+void LoggedValue::Set(std::string_view bytes) {
+  constexpr std::size_t kMaxFieldBytes = 80;
+  value = Abridged(bytes);
+  const std::optional<Collection> parsed = Collection::Parse(bytes);
+  if (!parsed) return;
+  collection = CollectionLine(*parsed, kMaxFieldBytes, QuoteValue);
+  // So that different values never look alike.
+  if (collection.ends_with("...}"))
+    absl::StrAppendFormat(&collection, " (%d in all, #%08x)", parsed->size(), Crc32c(bytes));
+}
+
+std::string LoggedValue::Text() const {
+  return value && collection.empty() ? QuoteValue(*value) : collection;
 }
 
 std::vector<std::string> KeysNamedBy(const CommandWords& words) {

@@ -61,6 +61,11 @@ struct LoggedValue {
   NodeId node = {};                          // that took the write
   bool replaces = false;                     // the previous value had not expired or been deleted
   std::optional<HistoryCause> cause = {};    // nullopt: it is of no history request
+  std::string collection = {};               // a hash or set, as it is shown
+
+  void Set(std::string_view bytes);
+  // One line, for people; empty: it was deleted.
+  std::string Text() const;
 };
 
 struct ProgramLog {

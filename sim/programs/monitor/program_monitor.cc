@@ -168,7 +168,7 @@ void ProgramMonitor::Log(const AppliedWrite& write) {
     LoggedValue value{{write.group, change.key}, shared_.now()};
     value.node = write.node;
     value.cause = change.cause;
-    if (change.value) value.value = Abridged(*change.value);
+    if (change.value) value.Set(*change.value);
     if (change.expiry_ms != 0)
       value.expires_ns = std::max<std::int64_t>(VirtualTimeOf(change.expiry_ms, shared_.config), 1);
     if (const auto found = latest_.find(value.key); found != latest_.end()) {
@@ -177,7 +177,10 @@ void ProgramMonitor::Log(const AppliedWrite& write) {
       value.replaces =
           previous.value && (previous.expires_ns == 0 ||
                              previous.expires_ns > VirtualTimeOf(write.now_ms, shared_.config));
-      if (change.keeps_value) value.value = previous.value;
+      if (change.keeps_value) {
+        value.value = previous.value;
+        value.collection = previous.collection;
+      }
     }
     if (!value.value && !value.replaces) continue;
     unowned.push_back(latest_[value.key] = log_.values.size());
