@@ -206,10 +206,12 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
   if (programs.empty()) AddOperations(timeline, slice_events, data);
   for (const FaultSpan& fault : timeline.faults) {
     std::int64_t nodes = 0;
-    for (const std::uint32_t node : fault.nodes) nodes |= std::int64_t{1} << std::min(node, 30u);
+    for (const std::uint32_t node : fault.cut_off.empty() ? fault.nodes : fault.cut_off)
+      nodes |= std::int64_t{1} << std::min(node, 30u);
     data.AddRow("faults", {fault.begin_ns, fault.end_ns, static_cast<std::int64_t>(fault.kind),
                            nodes, data.Text(fault.text)});
   }
+  for (const std::string& zone : timeline.zones) data.AddRow("zones", {data.Text(zone)});
   AddLanes(timeline, data);
   return data.Page();
 }

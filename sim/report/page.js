@@ -39,6 +39,8 @@ const operations = table('operations', ['from', 'to', '$client', 'node', 'flags'
 if (isOfPrograms) operations.sort((a, b) => a.from - b.from);
 const programNames = new Map(table('programs', ['$label', '$name']).map(({label, name}) => [label, name]));
 const nameOfClient = (label) => programNames.get(label) || label;
+const zones = table('zones', ['$name']).map(({name}) => name);  // of the nodes, from n1
+const nameOfNode = (node) => zones.length ? `n${node} (${zones[node - 1]})` : `n${node}`;
 const steps = isRun ? table('steps', ['event', 'at', 'node', 'flags', '$text', '$groups'])
   : operations.map((op) => ({event: op.client, at: op.from, node: 0, flags: op.flags, text: op.request, groups: ''}));
 const lanes = table('lanes', ['from', 'to', 'kind', '$title', '$group']).map((lane) => ({...lane, kind: ['watch', 'lease'][lane.kind], events: []}));
@@ -127,7 +129,7 @@ function place(span) {
 
 // ---- Lanes
 
-const LEFT = isOfPrograms ? 120 : 54, AXIS = 22, STRIP = 12, ROLE = 20, ROW = isRun && !isOfPrograms ? 17 : 24;
+const LEFT = isOfPrograms || zones.length ? 120 : 54, AXIS = 22, STRIP = 12, ROLE = 20, ROW = isRun && !isOfPrograms ? 17 : 24;
 const gap = () => !isRun || (isOfPrograms && !$('show-frames').checked) ? 8 : nodeCount <= 3 ? 34 : nodeCount <= 5 ? 22 : 14;
 const strips = {};  // offsets within a node's lane
 let laneHeight = 0;
@@ -428,7 +430,7 @@ function draw() {
   pen.fillStyle = '#f7f8fa';
   pen.fillRect(0, 0, LEFT, view.height);
   pen.font = 'bold 12px system-ui, sans-serif';
-  for (let node = 1; node <= nodeCount; ++node) label(`n${node}`, 8, laneMiddle(node), LEFT);
+  for (let node = 1; node <= nodeCount; ++node) label(nameOfNode(node), 8, laneMiddle(node), zones.length ? LEFT - 16 : LEFT);
   const labels = [...[...laneRows, ...rows].map((row) => row.label), ...keys.keys()];
   if (showsClients) labels.forEach((text, i) => label(text, 8, lanesTop + i * ROW + ROW / 2 - 1, keys.size ? LEFT - 16 : LEFT));
   canvas.dataset.span = timeOf(view.x1) - timeOf(view.x0);
@@ -510,7 +512,7 @@ function showCursor() {
     const row = element('tr', '', $('states'));
     row.className = halted ? 'down' : '';
     const rest = Object.entries(other).map((pair) => pair.join(' ')).join(', ');
-    for (const text of [`n${node}`, halted ? halted.kind : role, term, last, commit, applied, mode && modeText(state), rest]) element('td', text ?? '', row);
+    for (const text of [nameOfNode(node), halted ? halted.kind : role, term, last, commit, applied, mode && modeText(state), rest]) element('td', text ?? '', row);
   }
   $('active').replaceChildren();
   const open = operations.filter((op) => op.from <= step.at && step.at <= op.to).map((op) => `${op.client}: ${op.text}`);

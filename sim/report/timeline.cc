@@ -56,6 +56,22 @@ std::vector<std::uint32_t> NodesIn(std::string_view text) {
   return {nodes.begin(), nodes.end()};
 }
 
+// The nodes that can exchange messages with no majority while these links, such as "n1>n2 c0>n1", are cut.
+std::vector<std::uint32_t> NodesWithoutMajority(std::string_view links, std::uint32_t nodes) {
+  std::map<std::uint32_t, std::set<std::uint32_t>> unreachable;
+  while (!links.empty()) {
+    const std::vector<std::uint32_t> ends = NodesIn(TakeWord(links));
+    if (ends.size() != 2) continue;
+    unreachable[ends[0]].insert(ends[1]);
+    unreachable[ends[1]].insert(ends[0]);
+  }
+  std::vector<std::uint32_t> found;
+  for (const auto& [node, peers] : unreachable) {
+    if (2 * peers.size() >= nodes) found.push_back(node);
+  }
+  return found;
+}
+
 // kOther: it is not drawn. A crash shows as the time for which its node is down.
 FaultSpan::Kind SpanKindOf(FaultClass of) {
   using enum FaultClass;
@@ -201,6 +217,10 @@ void TimelineReader::AddLine(std::string_view line) {
     if (rest.size() > 2) timeline_.names.Add(label, rest.substr(1, rest.size() - 2));
     return;
   }
+  if (who == "zones") {
+    while (!rest.empty()) timeline_.zones.emplace_back(TakeWord(rest));
+    return;
+  }
   if (AddConclusion(who, rest)) return;
   if (IsNumbered(who, 'n')) {
     AddNodeLine(NumberOf(who), rest);
@@ -316,6 +336,7 @@ void TimelineReader::AddWorldLine(std::string_view line) {
     if (!faults.empty() && faults.back().begin_ns == ns_) {
       if (faults.back().name != "scheduled cut") faults.back().text += Cat(": ", note);
       if (faults.back().nodes.empty()) faults.back().nodes = NodesIn(rest);
+      faults.back().cut_off = NodesWithoutMajority(rest, timeline_.nodes);
     }
   } else if (first == "over") {
     TakePrefix(rest, "scheduled ");

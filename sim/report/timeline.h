@@ -58,6 +58,8 @@ struct FaultSpan {
   std::int64_t begin_ns = 0;
   std::int64_t end_ns = kStillOpen;
   EndedBy ended_by = EndedBy::kNothing;  // if that comes before `end_ns`
+  // Of a cut: the nodes that it leaves without a majority; empty: none.
+  std::vector<std::uint32_t> cut_off = {};
 
   // The heal phase leaves `nodes[0]` outside its core.
   bool is_outside_core() const { return name.starts_with("outside"); }
@@ -112,6 +114,7 @@ struct Timeline {
   std::vector<KeyHistory> keys;         // that explain how a run of programs ended
   std::vector<std::string> warnings;    // about those programs
   std::vector<TracedProgram> programs;  // by number
+  std::vector<std::string> zones;       // empty, or that of each node
   GroupNames names;
   std::uint32_t nodes = 0;
   bool has_programs = false;

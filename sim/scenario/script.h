@@ -255,6 +255,7 @@ struct ScriptedBounds {
 
 struct Script {
   std::vector<ScriptedNode> nodes;
+  std::vector<std::string> zones;       // empty, or that of each node; only reports use them
   std::int64_t latency_ns = 1'000'000;  // of links that `links` does not name
   std::vector<ScriptedLink> links;
   std::vector<FrameDeviation> frames;

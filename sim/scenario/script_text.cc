@@ -9,6 +9,7 @@
 #include "sim/programs/scenario/program_text.h"
 #include "sim/scenario/json_codec.h"
 #include "sim/scenario/txn_text.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 
@@ -110,6 +111,7 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
     field("seed", seed, kAlwaysWritten, AsHex{});
     field("bounds", script.bounds, {.if_missing = "is missing: the liveness bounds are required"});
     field("nodes", script.nodes, OmitIf(has_usual_nodes));
+    field("zones", script.zones, kOptional);
     field("latency", script.latency_ns, kAlwaysWritten, AsDuration());
     field("links", script.links, kOptional, kLines);
     default_latency_ns_ = script.latency_ns;
@@ -495,6 +497,9 @@ Script ReadScript(const JsonInput& in, const ScheduleScope& scope, std::uint64_t
   ScriptCodec::FieldReader field = codec.ReaderOf(in);
   codec.ScriptFields(engine_seed, script, field);
   field.Finish();
+  in.Member("zones").Check(script.zones.empty() || (script.zones.size() == script.nodes.size() &&
+                                                    std::ranges::all_of(script.zones, IsZoneName)),
+                           "must have the name of a zone for each node");
   return script;
 }
 
@@ -513,6 +518,7 @@ std::string ScriptSchema() {
   return Cat(
       R"({"type":"object","additionalProperties":false,"properties":{)",
       R"("seed":{"type":"string","pattern":"^[0-9a-f]{16}$"},"bounds":{"type":"object"},)",
+      R"("zones":{"type":"array","items":{"type":"string"}},)",
       R"("latency":{"type":"string"},"heal":{"type":"object"},"programs":{"type":"object"},"nodes":)",
       list, R"(,"links":)", list, R"(,"deviations":)", list, R"(,"operations":)", list, "}}");
 }

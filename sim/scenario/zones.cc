@@ -52,8 +52,7 @@ class ZoneReader : public JsonCodec<ZoneReader> {
     const JsonInput in = zone.Member("name");
     const std::string& name = in.json.text;
     in.Check(zone.Has("name"), "is missing");
-    if (in.json.kind != JsonKind::kText || name.empty() || name.size() > kMaxZoneNameBytes ||
-        name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != std::string::npos)
+    if (in.json.kind != JsonKind::kText || !IsZoneName(name))
       in.Fail(Cat("must be 1 to ", kMaxZoneNameBytes, " characters of a-z 0-9 _ -"));
     in.Check(Find(name) == zones_.size(), "is given twice");
     zones_.push_back({.name = name});
@@ -160,6 +159,20 @@ std::string ZonesSchema() {
          R"("nodes":{"type":"array","items":{"type":["integer","string"],"minimum":1,"pattern":"^n[1-9]$"}},)"
          R"("clients":{"type":"integer","minimum":0,"maximum":1000},)"
          R"("latency":{"type":"object","additionalProperties":{"type":"string"}}}}})";
+}
+
+bool IsZoneName(const std::string& name) {
+  return !name.empty() && name.size() <= kMaxZoneNameBytes &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") == std::string::npos;
+}
+
+std::vector<std::string> ZonesOfNodes(const RunConfig& config) {
+  if (config.script) return config.script->zones;
+  std::vector<std::string> names;
+  for (std::uint32_t node = 1; node <= config.cluster.nodes; ++node) {
+    if (const auto zone = ZoneOf(config, {false, node})) names.push_back(config.zones[*zone].name);
+  }
+  return names;
 }
 
 std::optional<std::size_t> ZoneOf(const RunConfig& config, const LinkEnd& end) {

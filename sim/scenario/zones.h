@@ -19,6 +19,9 @@ namespace quorate::sim {
 // `nodes`: the most that a run may have.
 absl::StatusOr<std::vector<ZoneConfig>> ReadZones(const Json& json, std::int64_t nodes);
 std::string ZonesSchema();
+bool IsZoneName(const std::string& name);
+// The name of each node's zone, also in a resolved scenario; empty: it has no zones.
+std::vector<std::string> ZonesOfNodes(const RunConfig& config);
 
 // A place in `config.zones`; nullopt: it is in no zone.
 std::optional<std::size_t> ZoneOf(const RunConfig& config, const LinkEnd& end);

@@ -133,6 +133,8 @@ bool SeesAllOrNothing(const Script& script, const ScriptedOutsider& outsider) {
 
 void RemoveFromScript(Script& script, const NodeRemoval& removal, NodeId id) {
   script.nodes.erase(script.nodes.begin() + static_cast<std::ptrdiff_t>(id.value() - 1));
+  if (!script.zones.empty())
+    script.zones.erase(script.zones.begin() + static_cast<std::ptrdiff_t>(id.value() - 1));
   EraseIf(script.links, [&](ScriptedLink& line) { return !removal.Apply(line.link); });
   EraseIf(script.frames, [&](FrameDeviation& frame) { return !removal.Apply(frame.link); });
   EraseIf(script.node_deviations, [&](NodeDeviation& line) { return !removal.Apply(line.node); });

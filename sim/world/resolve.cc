@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sim/machine/machine.h"
+#include "sim/scenario/zones.h"
 #include "sim/shared/liveness.h"
 
 namespace quorate::sim {
@@ -74,6 +75,7 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   if (config.script) script.bounds = config.script->bounds;
   if (!config.script) script.bounds = WriteBounds(config);
   ResolveNodes(config, recording, script);
+  script.zones = ZonesOfNodes(config);
   ResolveLinks(wire, script);
   script.operations = recording.operations;
   if (config.script) script.operations = config.script->operations;

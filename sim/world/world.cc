@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "sim/faults/configured_faults.h"
+#include "sim/report/text.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 const char* NameOf(EventKind kind) {
@@ -111,6 +113,10 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
 
 void World::RunUntil(absl::FunctionRef<void()> after_event) {
   shared_.trace.Begin(0, 0);
+  if (shared_.trace.textual()) {
+    const std::vector<std::string> zones = ZonesOfNodes(shared_.config);
+    if (!zones.empty()) shared_.trace.Say("zones " + JoinTexts(zones, " "));
+  }
   for (const std::unique_ptr<Machine>& machine : machines_) machine->Boot();
   clients_.Start();
   random_faults_.Start();
