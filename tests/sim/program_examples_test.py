@@ -22,7 +22,8 @@ OPTIONS = {'cart': ['--example', 'application_eventual'], 'crash': ['--kill'], '
            'refused': ['--refuse'], 'silent': ['--silence'], 'web': ['--example', 'application_harsh'],
            'registry': ['--example', 'application_harsh'], 'shutdown': ['--restart']}
 DAEMONS = ('registry', 'shutdown')
-CHECKERS = {'reset_wrong': 'CLIENT', 'timeout_wrong': 'CLIENT', 'refused_wrong': 'CLIENT', 'silent_wrong': 'LIVE-PROGRAM'}
+CHECKERS = {'reset_wrong': 'CLIENT', 'timeout_wrong': 'CLIENT', 'refused_wrong': 'CLIENT', 'silent_wrong': 'LIVE-PROGRAM',
+            'hang_wrong': 'LIVE-PROGRAM'}
 NEED_NO_FAULT = ('job_wrong', 'threads_wrong')
 QUICK = ('counter', 'lock', 'cart')
 # Each fails unless its key expires while it sleeps.
@@ -66,7 +67,7 @@ class ExamplesTest(unittest.TestCase):
 
     def check_wrong_ones(self, to_shrink):
         programs = sorted(PROGRAMS.glob('*_wrong.*'))
-        self.assertEqual(len(programs), 17)
+        self.assertEqual(len(programs), 19)
         for program in programs:
             with self.subTest(program.name):
                 checker = CHECKERS.get(program.stem, 'CHECK')
@@ -75,7 +76,7 @@ class ExamplesTest(unittest.TestCase):
                 self.assertEqual([finding['checker'] for finding in report['findings']], [checker])
                 self.assertRegex(report['findings'][0]['what'],
                                  'were counted as|has lost|was given the session|Connection refused|fell silent|'
-                                 'reset by peer|still registered')
+                                 'reset by peer|still registered|is blocked with no timer|two alerts')
                 if program.match(to_shrink):
                     self.assertIn(report['findings'][0]['shrunk']['faults'], (0,) if program.stem in NEED_NO_FAULT else (1, 2, 3))
 
@@ -99,7 +100,7 @@ class ExamplesTest(unittest.TestCase):
 
     def test_the_other_correct_ones_pass(self):
         programs = sorted(program for program in PROGRAMS.glob('*_right.*') if not program.name.startswith(QUICK))
-        self.assertEqual(len(programs), 11)
+        self.assertEqual(len(programs), 13)
         self.check_right_ones(programs)
 
     def test_the_other_languages_sleep_in_simulated_time(self):
