@@ -82,6 +82,20 @@ class ReportPageTest(unittest.TestCase):
         self.assertEqual({rate for at, rate in rates.items() if 2.1 < at < 3.5}, {0})
         self.assertGreater(max(rate for at, rate in rates.items() if 1 < at < 2), 25)
 
+    def test_nodes_have_their_zones_and_a_partition_is_drawn_where_it_cuts_off(self) -> None:
+        zones = [{'name': 'east', 'nodes': [1, 2], 'latency': {'west': '1ms'}}, {'name': 'west', 'nodes': [3, 4, 5]}]
+        cuts = [{'do': 'isolate', 'zone': 'east'}, {'do': 'partition', 'groups': [[1, 2, 3, 5], [4]]},
+                {'do': 'partition', 'groups': [[1, 2], [3, 4], [5]]}, {'do': 'cut', 'links': ['n2>n5']}]
+        (self.directory / 'zones.json').write_text(json.dumps({
+            'format': 1, 'about': 'Zones.', 'time': {'horizon': '4s'}, 'cluster': {'nodes': 5}, 'zones': zones,
+            'schedule': [cut | {'at': f'{1500 + 500 * i}ms', 'for': '300ms'} for i, cut in enumerate(cuts)]}))
+        self.simulate('resolve zones.json --seed 1 --to resolved.json')
+        self.simulate('report resolved.json --html page.html')
+        self.open_page('zones')
+        self.assertEqual(self.texts('#states td:first-child'), ['n1 (east)', 'n2 (east)', 'n3 (west)', 'n4 (west)', 'n5 (west)'])
+        drawn = self.browser.evaluate('faults.map((fault) => [1, 2, 3, 4, 5].filter((node) => fault.nodes >> node & 1))')
+        self.assertEqual(drawn[:4], [[1, 2], [4], [1, 2, 3, 4, 5], [2, 5]])
+
     def test_a_long_run_can_be_zoomed_and_filtered(self) -> None:
         self.simulate('init')
         scenario = json.loads((self.directory / 'starter.json').read_text())

@@ -207,6 +207,7 @@ test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suit
 
 # `quorate-sim test`. The examples need redis-py and ioredis. The full and soak tiers also run the wrong ones.
 test('programs_test', isolated, args: [py.full_path(), files('programs_test.py'), quorate_sim], suite: 'tools', timeout: 300)
+test('program_hangs_test', isolated, args: [py.full_path(), '-B', files('program_hangs_test.py'), quorate_sim], suite: 'tools', timeout: 300)
 foreach name, run : {'services_test': ['QuickTest', 'tools'], 'long_services_test': ['LongTest', 'applications']}
   test(name, isolated, args: [py.full_path(), '-B', files('services_test.py'), quorate_sim, run[0]], suite: run[1], timeout: 900)
 endforeach

@@ -5,6 +5,7 @@ usage: program_reports_test.py QUORATE_SIM
 """
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -187,7 +188,7 @@ class ProgramReportsTest(unittest.TestCase):
         said = self.suite("for n in range(20): retry('SET', 'k', n)", scenario=LOSSY)
         self.assertLessEqual(len(said.splitlines()), 10, said)
         self.assertRegex(said, rf'\ninjected +{self.report()["injected"]["programs.lost_reply"]} lost replies; \d+ TCP resets\n'
-                               r'not injected (.|\n )*client kills \(add --kill\)(.|\n )*\nnot possible .*clock on a client')
+                               r'not injected (.|\n )*client kills \(add --kill\)(.|\n )*\nnot possible .*thread switches')
         self.assertNotIn('injected', self.suite('sys.exit(1)', '--shrink', 0, code=1))
 
     def test_the_story_folds_polls_and_shows_the_key_at_fault(self):
@@ -239,6 +240,63 @@ class ProgramReportsTest(unittest.TestCase):
             """, clients=1, code=1)
         self.assertIn('lease 7 of c0 expires: its TTL is 5000 ms, and it was not renewed after ', self.story())
         self.assertNotIn('lease 8', self.story())
+
+    def test_a_writer_is_named_only_if_its_request_names_the_key_or_its_lease(self):
+        self.suite(r"""
+            import base64, json
+            def post(path, **request):
+                own = _socket.socket()
+                own.connect(('127.0.0.1', int(os.environ['QUORATE_ETCD'].rsplit(':', 1)[1])))
+                request |= {name: base64.b64encode(one.encode()).decode() for name, one in request.items() if isinstance(one, str)}
+                body = json.dumps(request)
+                own.sendall(f'POST /v3/{path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}'.encode())
+                return own
+            if me == 0:
+                for key, lease, ttl in (('expired', 7, 2), ('revoked', 8, 60), ('erased', 9, 60)):
+                    post('lease/grant', ID=lease, TTL=ttl).recv(1000)
+                    post('kv/put', key=key, value='v', lease=lease).recv(1000)
+                call('SIM.SLEEP', 1000)
+                post('lease/revoke', ID=8).recv(1000)
+                post('kv/deleterange', key='er', range_end='es').recv(1000)
+                call('SIM.SLEEP', 5000)
+                sys.exit('expired revoked erased')
+            # Calls with an unknown outcome, at every node, may take effect at any time.
+            call('SIM.SLEEP', 500)
+            for _ in range(3):
+                post('lease/revoke', ID=77).close()
+            for _ in range(3):
+                post('kv/deleterange', key='other').close()
+            """, '--shrink', 0, '--out', 'quorate-sim-failures', code=1)
+        for key, end in (('expired', ' s +deleted +lease 7 expired'), ('revoked', ' s  c0  deleted +lease 8 was revoked'),
+                         ('erased', ' s  c0  deleted')):
+            self.assertRegex(self.story(), rf'Values of "{key}".*\n.* c0  "v"\n.*{end}\n')
+
+    def test_the_story_folds_an_error_whose_text_changes(self):
+        self.suite("""
+            def attempt(key):
+                try:
+                    call('EVAL', 'return redis.error_reply(ARGV[1])', 1, key, f'{code} for {n} ms at {"ab"[n % 2] * (key == "a")}')
+                except OSError:
+                    pass
+            for key, code in (('a', 'CLUSTERDOWN'), ('b', 'ERR'), ('b', 'TRYAGAIN')):
+                for n in range(12):
+                    attempt(key)
+            sys.exit(1)
+            """, clients=1, code=1)
+        self.assertEqual(re.findall(r'-> error: (\w+) .*\((\d+) times', self.story()),
+                         [('CLUSTERDOWN', '12'), ('ERR', '12'), ('TRYAGAIN', '12')])
+
+    def test_hashes_and_sets_are_shown_by_their_fields(self):
+        self.suite("""
+            call('HSET', 'cart', 'apples', 2, 'a"b', '<i>')
+            call('HSET', 'cart', 'note', 'x' * 200)
+            call('SADD', 'seen', 'a', 'b')
+            sys.exit('cart or seen')
+            """, clients=1, code=1)
+        self.assertIn('c0  hash {"apples": "2", "a\\"b": "<i>"}\n', self.story())
+        self.assertRegex(self.story(), r'"note": "x+"\.\.\.} \(3 in all, #\w{8}\)')
+        self.assertIn('c0  set {"a", "b"}\n', self.story())
+        self.assertIn(r'set {\"a\", \"b\"}', (self.directory / 'quorate-sim-failures/safety-CLIENT/report.html').read_text())
 
     def test_the_story_starts_with_the_service_that_the_failure_names_or_that_watches_its_key(self):
         service = self.program(r"""

@@ -61,6 +61,7 @@ class ProgramTimeTest(unittest.TestCase):
 
     def test_each_call_returns_what_the_real_library_returns(self):
         real = self.run_here(LIBC_CALLS, 50)
+        self.scenario(programs={'clock_skew': '1h', 'clock_offset': 1})  # waits until a date must follow the program's own clock
         self.suite(f'{LIBC_CALLS} 10000 | cat > calls.$$; mv calls.$$ calls', '-j', 1, '--concurrent')
         simulated = [line.split('|') for line in (self.directory / 'calls').read_text().splitlines()]
         self.assertNotRegex(real, 'WRONG|EARLY')
@@ -109,6 +110,8 @@ class ProgramTimeTest(unittest.TestCase):
     def test_a_fresh_certificate_is_valid(self):
         self.run_here(*'openssl req -x509 -newkey ed25519 -nodes -keyout key -out cert -subj /CN=test -days 1'.split())
         self.suite('openssl verify -CAfile cert cert')
+        self.scenario(programs={'clock_skew': '1h', 'clock_offset': 1})
+        self.run_here(SIM, 'test', 's.json', '--client', 'openssl verify -CAfile cert cert', '--seeds', 6, '--first-seed', 1)
 
     def test_the_replay_command_and_the_recording_repeat_the_date(self):
         client = self.program("""
@@ -132,6 +135,63 @@ class ProgramTimeTest(unittest.TestCase):
         self.assertRegex(said, r'in step \| .* --date now .*--real-time')
         self.assertIn(' 0 faults', said)
         self.assertIn('in step', self.run_here(SIM, 'replay', SHRUNK, code=1))
+
+    def test_wrong_clocks_stay_within_their_bound_and_only_the_wall_clock_is_wrong(self):
+        self.scenario(programs={'clock_skew': '1h', 'clock_offset': 1, 'clock_step': 0.3})
+        client = self.program("""
+            started = time.monotonic() * 1000 - call('SIM.TIME')
+            for _ in range(15):
+                now = call('SIM.TIME')
+                assert abs(time.monotonic() * 1000 - now - started) < 3
+                print(os.environ['QUORATE_SEED'], sys.argv[1], time.time_ns() // 1000000 - now, file=open('errors', 'a'))
+                call('INCR', 'n')
+            """)
+        for bound in (2000, 0):
+            self.run_here(SIM, 'test', 's.json', '--client', f'{client} client', '--setup', f'{client} other', '--check', f'{client} other',
+                          '--seeds', 4, '--first-seed', 1, '--concurrent', '--program-timeout', 60, '--clock-skew', f'{bound}ms')
+            rows = [line.split() for line in (self.directory / 'errors').read_text().splitlines()]
+            (self.directory / 'errors').unlink()
+            self.assertLessEqual({error for _, role, error in rows if role == 'other'}, {'0', '1'})
+            runs = [[int(error) for seed, _, error in rows if seed == str(run)] for run in range(1, 5)]
+            self.assertAlmostEqual(max(max(errors) - min(errors) for errors in runs), bound, delta=1)
+            self.assertEqual(min(map(min, runs)) < 0 and max(map(max, runs)) > 1 and len(set(runs[0])) > 3, bound > 0)
+
+    def test_a_wrong_clock_is_shrunk_named_and_replayed(self):
+        client = self.program("""
+            for _ in range(10):
+                call('INCR', 'n')
+                assert abs(time.time() * 1000 - call('SIM.TIME')) < 100, 'a wrong clock'
+            """)
+        for key, fault in (('clock_offset', 'starts with its clock set'), ('clock_step', 'has its clock set')):
+            self.scenario(programs={'clock_skew': '30s', 'clock_offset': 0, 'clock_step': 0, key: 1, 'pause': 0.2})
+            self.assertIn('passes without faults', self.suite(client, clients=2, code=1))
+            story = (self.directory / SHRUNK).with_name('story.txt').read_text()
+            self.assertRegex(story, rf'Needed faults: +c\d {fault} 1\d\d ms (ahead|behind).*\nRun:')
+            self.assertIn('a wrong clock', self.run_here(SIM, 'replay', SHRUNK, code=1))
+            self.suite(client, '--clock-skew', '90ms', '--strict', clients=2)
+        self.assertIn('run new seeds', self.run_here(SIM, 'test', SHRUNK, '--client', client, '--clock-skew', '90ms', code=64))
+
+    def test_a_service_keeps_its_wrong_clock_through_a_restart(self):
+        self.scenario(programs={'clock_skew': '1h', 'clock_offset': 1, 'clock_step': 0, 'sigkill': 1, 'signal_every': '1s'})
+        service = self.program("""
+            print(time.time_ns() // 1000000 - call('SIM.TIME'), file=open('errors', 'a'), flush=True)
+            time.sleep(1000)
+            """)
+        self.suite('sleep 8', '--service', service, '--services', 1)
+        errors = [int(error) for error in (self.directory / 'errors').read_text().split()]
+        self.assertGreater(len(errors), 4)
+        self.assertLessEqual(max(errors) - min(errors), 1)
+        self.assertGreater(abs(errors[0]), 1)
+
+    def test_a_pass_tells_why_no_clock_was_wrong(self):
+        client = self.program("call('GET', 'k')")
+        self.assertIn('wrong client clocks (add --clock-skew)', ' '.join(self.suite(client, '--verbose').split()))
+        said = self.suite(client, '--verbose', '--clock-skew', '1h', '--no-preload')
+        self.assertRegex(' '.join(said.split()), 'not possible .*a wrong clock on a client')
+
+    def test_a_malformed_clock_skew_is_refused(self):
+        for skew in ('', '5', '-1s', '25h', 'soon', '"1s"'):
+            self.assertIn('--clock-skew', self.suite('true', '--clock-skew', skew, code=64))
 
     def test_a_malformed_date_is_refused(self):
         for date in ('', 'today', '1999-12-31', '2100-01-01', '20-01-01', '2030-02-30', '2030-01-01T10:00:00', '2030-01-01T10:00:00ZZ'):

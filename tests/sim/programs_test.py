@@ -331,8 +331,8 @@ class ProgramsTest(ProgramsCase):
                                 ("links = [connect() or link for _ in range(300)]; read()", 'more than 200 open connections'),
                                 ("while True: call('SIM.EVENT', 'x' * 100000)", 'floods the simulator: .* 20 MiB'),
                                 ("while True: call('PING')", 'floods the simulator: .* 100000 commands')):
-            said = self.suite(client, '--program-timeout', 1 if 'waiting' in client else 60, *['--no-preload'] * ('PING' in client),
-                              seeds=200, code=124)
+            said = self.suite(client, '--program-timeout', 1 if 'waiting' in client else 60,
+                              *['--no-preload'] * ('PING' in client or 'waiting' in client), seeds=200, code=124)
             self.assertRegex(said, message)
             self.assertIn('1 of 1 run failed', said)
 
@@ -340,6 +340,40 @@ class ProgramsTest(ProgramsCase):
         client = "for bit in open('/dev/urandom', 'rb').read(40): retry('INCR' if me != 1 or bit % 2 else 'GET', 'n')"
         self.assertRegex(self.suite(client, seeds=200, code=3),
                          r'client 1 is not deterministic: it sent (INCR|GET) "n", and with the same seed it sent')
+        (story,) = self.directory.glob('quorate-sim-failures/*DETERMINISM/story.txt')
+        self.assertRegex(story.read_text(), r'c1 ran (INCR|GET) "n"')
+        self.sim('replay', story.with_name('resolved.json'))
+
+    def test_a_run_that_exceeds_a_limit_is_recorded_with_its_faults(self):
+        client = "print(error('INCR', 'n'), flush=True); links = [connect() or link for _ in range(300)]; read()"
+        self.suite(client, self.scenario(programs={'lost_reply': 1}), '--clients', 1, code=124)
+        (story,) = self.directory.glob('quorate-sim-failures/*TIME/story.txt')
+        self.assertRegex(story.read_text(),
+                         r'(?s)Faults:.* c0 loses the reply.*c0 ran INCR "n" -> unknown.*client 0 \(c0\) ends with:\nreset')
+        self.assertIn('client 0 floods the simulator', self.sim('replay', story.with_name('resolved.json'), code=5))
+
+    def test_each_failed_run_is_recorded(self):
+        client = "seed = int(os.environ['QUORATE_SEED']); call('GET', 'k'); sys.exit(f'seed {seed}' if seed != 2 else 0)"
+        recordings = self.directory / 'out/safety-CLIENT/recordings'
+        for seeds, failed in ((4, [1, 3, 4]), (2, [1])):
+            self.suite(client, self.scenario(), '--clients', 1, '--shrink', 0, '--out', 'out', seeds=seeds, code=1)
+            self.assertEqual(sorted(file.name for file in recordings.iterdir()), [f'seed-{seed}.json' for seed in failed])
+            self.assertIn(f'code 1: seed {failed[-1]}', self.sim('replay', recordings / f'seed-{failed[-1]}.json', code=1))
+        self.suite(client, recordings / 'seed-1.json', '--shrink', 0, '--out', 'out', seeds=1, code=1)
+        self.assertIn('code 1: seed 1', self.sim('replay', recordings / 'seed-1.json', code=1))
+
+    def test_a_calm_run_has_one_kind_of_fault(self):
+        scenario = self.scenario(network={'partition': {'mtbf': '50ms'}, 'loss': 0.1}, process={'crash': {'mtbf': '200ms'}},
+                                 programs={'calm': 1, 'lost_reply': 0.4, 'pause': {'swarm': [0, 0.4], 'off': 0.99}})
+        client = self.program(COUNT)
+        seen = set()
+        for seed in range(8):
+            self.sim('test', scenario, '--client', client, '--kill', '--concurrent', '--seeds', 1, '--first-seed', seed,
+                     '--json', 'r.json')
+            # The report lists every fault that was possible.
+            (kind,) = json.loads((self.directory / 'r.json').read_text())['injected'].keys() - {'programs.reset'}
+            seen.add(kind)
+        self.assertEqual(seen, {'programs.lost_reply', 'programs.pause', 'programs.kill'})
 
     def test_no_process_is_left_behind(self):
         mark = f'987.{os.getpid()}'
