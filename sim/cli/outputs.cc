@@ -45,9 +45,8 @@ absl::Status CheckFolder(const std::string& path) {
   return absl::OkStatus();
 }
 
-// All that a failure leaves.
+// All that a failure leaves, besides scenario.json.
 constexpr const char* kFilesOfKind[] = {"runs.txt",
-                                        "scenario.json",
                                         "trace.txt",
                                         "history.jsonl",
                                         "engine_case.cc",
@@ -75,17 +74,20 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
   std::error_code error;
   fs::create_directories(folder, error);
   if (error) return Cannot(folder.string(), "made", error.value());
-  // Of an earlier run.
+  const Finding& first = *findings.front();
+  std::string file = summary.files()[first.file].file;
+  // First, because it may be one of the files that an earlier run has left here.
+  if (!fs::equivalent(file, folder / "scenario.json", error)) {
+    fs::remove(folder / "scenario.json", error);  // it may be read-only, like its source
+    fs::copy_file(file, folder / "scenario.json", error);
+  }
+  if (error) return Cannot((folder / "scenario.json").string(), "written", error.value());
   for (const char* old : kFilesOfKind) fs::remove(folder / old, error);
   fs::remove_all(folder / kRecordingsOfKind, error);
   std::string lines;
   for (const Finding* finding : findings) lines += Render(summary, *finding) + "\n";
   const absl::Status status = WriteText((folder / "runs.txt").string(), lines);
   if (!status.ok()) return status;
-  const Finding& first = *findings.front();
-  std::string file = summary.files()[first.file].file;
-  fs::copy_file(file, folder / "scenario.json", fs::copy_options::overwrite_existing, error);
-  if (error) return Cannot((folder / "scenario.json").string(), "written", error.value());
   if (!summary.origin().programs.empty()) {
     if (recorded == nullptr) return absl::OkStatus();
     file = (folder / "resolved.json").string();
