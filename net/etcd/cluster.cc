@@ -25,7 +25,7 @@ void ListMember(const Rpc& rpc, NodeId id, const std::optional<GroupDetails>& ra
     member.add_peerurls("http://" + Render(address->second));
 }
 
-void ReplyWithMembers(Rpc& rpc, GroupId group) {
+void ReplyWithMemberList(Rpc& rpc, GroupId group) {
   const std::optional<GroupDetails> raft = rpc.node().view.DetailsOf(group);
   if (!raft) return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   pb::MemberListResponse response;
@@ -45,11 +45,11 @@ void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& request) {
   const std::optional<GroupId> group =
       rpc.Require(Access::kOpen) ? FindBoundGroup(rpc) : std::nullopt;
   if (!group) return;
-  if (!request.linearizable()) return ReplyWithMembers(rpc, *group);
+  if (!request.linearizable()) return ReplyWithMemberList(rpc, *group);
   // Any linearizable read confirms the quorum.
   const history::Step step = history::Read{.keys = {"members"}, .count_only = true};
   Ask(rpc, {&step, 1}, false, [&rpc](history::Result& /*result*/, const service::Result& whole) {
-    ReplyWithMembers(rpc, whole.group);
+    ReplyWithMemberList(rpc, whole.group);
   });
 }
 

@@ -95,7 +95,8 @@ void ClientStatistics::OnFailure(const Request& request, std::int64_t now_ns,
 void ClientStatistics::OnAvailability(std::size_t number, const Availability& span) {
   Namespace& name_space = namespaces_[number];
   std::vector<std::int64_t>& impaired = name_space.impaired_until_ns;
-  impaired.resize(std::max<std::size_t>(impaired.size(), std::bit_width(span.impaired)));
+  impaired.resize(
+      std::max(impaired.size(), static_cast<std::size_t>(std::bit_width(span.impaired))));
   for (std::size_t node = 0; node < impaired.size(); ++node) {
     // The state is sampled, so a node stays impaired until a span says otherwise.
     const bool is_impaired = (span.impaired >> node & 1) != 0;
