@@ -478,6 +478,7 @@ std::string Node::Metrics() {
 
 ProcessFacts Node::ReadFacts() const {
   const FileSystemSpace& space = disk_.usage().disks.fullest;
+  const IndexMemory indexes = stores_.map_disk->health().indexes;
   return {.is_open_to_anybody = settings_.is_open_to_anybody,
           .free_bytes = space.free,
           .fullest_directory = disk_.usage().disks.fullest_directory,
@@ -488,6 +489,8 @@ ProcessFacts Node::ReadFacts() const {
           .certificates = credentials_.certificates(),
           .credentials_error = credentials_.error(),
           .is_cpu_starved = monitor_.loop().cpu().IsStarved(now_.mono),
+          .index_bytes = indexes.total_bytes,
+          .cached_index_bytes = indexes.cached_bytes,
           .former_members = peers_.FormerMembers(),
           .duplicate_nodes = peers_.DuplicateNodes()};
 }

@@ -281,6 +281,16 @@ AlarmCases FindFutureTimestamps(const Observed& seen) {
   return cases;
 }
 
+// Indexes first displace the data blocks, which have a fifth of their share. A small index is read quickly.
+AlarmCases FindSmallCache(const Observed& seen) {
+  constexpr std::uint64_t kMinReportedBytes = std::uint64_t{4} << 20;
+  const std::uint64_t needed = seen.process.index_bytes;
+  const std::uint64_t share = seen.process.cached_index_bytes;
+  return OnNode(needed >= kMinReportedBytes && needed > share + share / 5,
+                absl::StrCat("the indexes need ", needed >> 20, " MiB, and get ", share >> 20,
+                             " MiB of cache_mb"));
+}
+
 AlarmCases FindTooManyRestarts(const Observed& seen) {
   return InGroups(seen,
                   [&](const Raft& raft) { return HasTooManyRestarts(seen.replica, raft.group()); });
@@ -485,6 +495,9 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"duplicate_node", kOnlyWarns, FindDuplicateNodes,
      "stop the copy that is not the member; the log event peer.connection_ended has its address"},
+
+    {"cache_too_small", kOnlyWarns, FindSmallCache,
+     "uncached reads are very slow; raise cache_mb to at least twice the size of the indexes"},
 
     {"too_many_restarts", kStallsNode, FindTooManyRestarts,
      "this node refuses eventual writes; stop restarting it, and reconnect it to a majority"},

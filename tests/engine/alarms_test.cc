@@ -53,6 +53,15 @@ TEST_F(Alarms, EachHasANameOfItsOwnAndANextStepOfOneLine) {
   }
 }
 
+TEST_F(Alarms, IndexesThatOutgrowTheCacheAreReportedWithTheirSize) {
+  facts_.cached_index_bytes = 100 << 20;
+  facts_.index_bytes = 120 << 20;
+  EXPECT_TRUE(CasesOf("cache_too_small").empty());
+  facts_.index_bytes = 121 << 20;
+  EXPECT_EQ(CasesOf("cache_too_small").at(0).detail,
+            "the indexes need 121 MiB, and get 100 MiB of cache_mb");
+}
+
 TEST_F(Alarms, AMissingLeaderIsReportedForEachGroupWithItsAge) {
   cluster_.Crash(kB);
   cluster_.Crash(kC);
