@@ -111,6 +111,9 @@ struct Leader {
   MonoTime offer_at;      // without space: when leadership is offered next
   Index own_entry;        // its last one that nobody asked for
   Index late_entry = {};  // the last of EntryKind::kLate that it has appended
+  std::pair<Index, ReadCounter> last_work =
+      {};                   // its last entry and read round, as of an idle heartbeat
+  MonoTime worked_at = {};  // when that last changed
   StallProbe stall_probe;
   Untrusted untrusted;        // this node too, if it is
   bool counts_again = false;  // one of them is trusted now, so its earlier replies count
@@ -454,6 +457,7 @@ class Raft {
 
   // ---- sleep.cc -------------------------------------------------------------------------------------------
   bool IsIdle(const StepContext& context) const;
+  bool HasPaused(const StepContext& context);
 
   // ---- recovery.cc ----------------------------------------------------------------------------------------
   void DriveRecovery(StepContext& context);

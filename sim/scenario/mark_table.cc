@@ -164,6 +164,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "a node lost durable entries of an eventual namespace to an old disk image"},
       {"forward.resent_over_leader_change", "a node resent a client's request to a new leader"},
       {"group.fell_asleep", "an idle group was quiesced"},
+      {"group.strong_quiesced", "the idle group of a strong namespace was quiesced"},
       {"group.woken_by_difference",
        "two nodes disagreed about their quiesced groups, and woke them"},
       {"group.woken_by_silence", "quiesced groups woke because a peer fell silent"},

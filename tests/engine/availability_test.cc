@@ -1,6 +1,8 @@
 // Bad disks, wrong membership changes and alarms, on a cluster of real hosts.
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
 #include <set>
 #include <string>
 
@@ -66,6 +68,26 @@ TEST_F(Availability, AHealthyClusterHasOneIdAndNoAlarm) {
     EXPECT_EQ(AlarmsOf(node), Names{});
     EXPECT_EQ(cluster_.host(node)->replica().cluster_id(), id);
   }
+}
+
+TEST_F(Availability, AStrongNamespaceQuiescesOnlyAfterAPauseAndFailsOverAsFast) {
+  const auto quiesced = [&] {
+    return std::ranges::count_if(std::array{kA, kB, kC},
+                                 [&](NodeId node) { return cluster_.raft(node).asleep(); });
+  };
+  for (int i = 0; i < 10; ++i) {
+    const RequestId id = i < 5 ? cluster_.AskPut(kB, "k", "v") : cluster_.AskGet(kC, "k");
+    cluster_.Settle();
+    EXPECT_EQ(cluster_.AnswerTo(id)->outcome.kind, OutcomeKind::kDone);
+    cluster_.Run(Milliseconds(300));
+    EXPECT_EQ(quiesced(), 0);
+  }
+  cluster_.Run(Seconds(1));
+  ASSERT_EQ(quiesced(), 3);
+  cluster_.Isolate(kA);
+  cluster_.Run(cluster_.options().election_timeout_max + cluster_.options().heartbeat);
+  EXPECT_TRUE(cluster_.raft(kB).leads() || cluster_.raft(kC).leads());
+  EXPECT_TRUE(TakesWrites(kB));
 }
 
 TEST_F(Availability, ALeaderWhoseStateStoreStallsHandsOverAndGetsNoTransfer) {

@@ -89,7 +89,7 @@ TEST_F(RuleEighteen, NobodyIsToldAnythingForAGroupInWhichNothingHappens) {
   EXPECT_TRUE(f_.Group().leads());
 }
 
-TEST_F(RuleEighteen, AStrongGroupOrOneThatLacksAnAnswerStaysAwake) {
+TEST_F(RuleEighteen, AStrongGroupThatWasJustWrittenOrOneThatLacksAnAnswerStaysAwake) {
   Fixture strong;
   strong.Lead();
   strong.Pass(Milliseconds(50));
