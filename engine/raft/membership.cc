@@ -163,6 +163,7 @@ bool Raft::MaySwitchMode() const {
 
 absl::Status Raft::ProposeConfiguration(StepContext& context, const ChangeConfiguration& change,
                                         Replicas replicas) {
+  WakeUp(context);  // a quiesced leader's times of contact are old
   DropReason reason = DropReason::kCount_;
   if (absl::Status refused = WhyNotNow(change, replicas, reason); !refused.ok()) {
     context.out.RefuseProposal(reason);

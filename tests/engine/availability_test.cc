@@ -70,7 +70,7 @@ TEST_F(Availability, AHealthyClusterHasOneIdAndNoAlarm) {
   }
 }
 
-TEST_F(Availability, AStrongNamespaceQuiescesOnlyAfterAPauseAndFailsOverAsFast) {
+TEST_F(Availability, AStrongNamespaceQuiescesOnlyAfterAPause) {
   const auto quiesced = [&] {
     return std::ranges::count_if(std::array{kA, kB, kC},
                                  [&](NodeId node) { return cluster_.raft(node).asleep(); });
@@ -84,10 +84,29 @@ TEST_F(Availability, AStrongNamespaceQuiescesOnlyAfterAPauseAndFailsOverAsFast) 
   }
   cluster_.Run(Seconds(1));
   ASSERT_EQ(quiesced(), 3);
-  cluster_.Isolate(kA);
-  cluster_.Run(cluster_.options().election_timeout_max + cluster_.options().heartbeat);
-  EXPECT_TRUE(cluster_.raft(kB).leads() || cluster_.raft(kC).leads());
   EXPECT_TRUE(TakesWrites(kB));
+}
+
+TEST(Quiescing, DoesNotDelayAFailover) {
+  const auto failover_ms = [](std::uint64_t seed, bool is_quiesced) {
+    Options options = Cluster::TestOptions();
+    options.seed = seed;
+    Cluster cluster(3, options);
+    cluster.Run(Seconds(3));
+    cluster.Feed(kA, TransferLeadership{kDefaultNamespace, kA});
+    cluster.Run(Seconds(1));
+    cluster.AskPut(kB, "k", "v");
+    cluster.Run(is_quiesced ? Seconds(2) : Milliseconds(300));
+    EXPECT_EQ(cluster.raft(kB).asleep(), is_quiesced);
+    cluster.Isolate(kA);
+    int ms = 0;
+    for (; ms < 5000 && !cluster.raft(kB).leads() && !cluster.raft(kC).leads(); ms += 10)
+      cluster.Run(Milliseconds(10));
+    EXPECT_LT(ms, 5000);
+    return ms;
+  };
+  for (std::uint64_t seed = 1; seed <= 8; ++seed)
+    EXPECT_LE(failover_ms(seed, true), failover_ms(seed, false)) << seed;
 }
 
 TEST_F(Availability, ALeaderWhoseStateStoreStallsHandsOverAndGetsNoTransfer) {
