@@ -69,6 +69,9 @@ class ProgramTimeTest(unittest.TestCase):
         self.assertCountEqual([result for result, _ in simulated], [line.split('|')[0] for line in real.splitlines()])
         self.assertEqual([result for result, late_ns in simulated if int(late_ns) > 60e6], [])
 
+    def test_abseil_need_not_measure_the_frequency_of_the_processor(self):
+        self.suite(self.program("assert int(open('/sys/devices/system/cpu/cpu0/tsc_freq_khz').read()) > 0"))
+
     def test_no_two_readings_are_equal(self):
         self.scenario(programs={'think': '0s'})
         self.suite(self.program("""

@@ -2,13 +2,16 @@
 
 #include <fcntl.h>
 #include <stdio_ext.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/time.h>
 #include <unistd.h>
 #include <utime.h>
 
+#include <cerrno>
 #include <cstdarg>
+#include <string_view>
 
 #include "sim/programs/preload/timed_wait.h"
 
@@ -77,9 +80,22 @@ int Noted(int result, Change change, int fd, const char* path = "", int flags = 
   return result;
 }
 
+// Without this file, Abseil measures the processor's frequency when a mutex is first contended. On the simulated clock that
+// sleeps for 255 ms, in whichever thread has lost a race, so Node.js would not repeat a run.
+constexpr std::string_view kFrequencyFile = "/sys/devices/system/cpu/cpu0/tsc_freq_khz";
+
+int OpenFrequencyFile() {
+  constexpr std::string_view kText = "3000000\n";
+  const int fd = memfd_create("tsc_freq_khz", MFD_CLOEXEC);
+  if (fd >= 0) QUORATE_NEXT(pwrite)(fd, kText.data(), kText.size(), 0);
+  return fd;
+}
+
 int Open(int directory, const char* path, int flags, va_list rest) {
   const bool creates = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE;
   const int fd = QUORATE_NEXT(openat)(directory, path, flags, creates ? va_arg(rest, mode_t) : 0);
+  if (fd < 0 && errno == ENOENT && Page() != nullptr && path == kFrequencyFile)
+    return OpenFrequencyFile();
   if ((flags & (O_TRUNC | O_EXCL)) != 0) return Noted(fd, Change::kWritten, fd);
   return creates ? Noted(fd, Change::kUnknown, fd) : fd;
 }
