@@ -165,10 +165,8 @@ std::optional<RejectReason> Link::Judge(MonoTime now, const HelloFrame& hello) c
   if (past.value_or(RejectReason::kOtherDisk) == RejectReason::kOtherDisk &&
       IsOfSecondCopy(now, hello))
     return RejectReason::kSecondCopy;
-  // A new member learns the cluster's ID over this link. The peer refuses it until its recovery is durable.
-  const bool is_joining = cluster_id_ == ClusterId() && hello.cluster_id != ClusterId();
-  if (past && !(past == RejectReason::kOtherDisk && (AllowsRecovery(hello) || is_joining)))
-    return past;
+  // A peer that knows the cluster's ID recovers, and refuses this side until its recovery is durable.
+  if (past && !(past == RejectReason::kOtherDisk && hello.cluster_id != ClusterId())) return past;
   if (!hello.seen.has_value()) return std::nullopt;
   if (AllowsRecovery(hello) && hello.seen->incarnation == conn_.incarnation &&
       hello.seen->boot > conn_.boot)
@@ -185,9 +183,9 @@ std::optional<RejectReason> Link::Judge(MonoTime now, const HelloFrame& hello) c
   return std::nullopt;
 }
 
-// Both sides know the cluster's ID.
+// The peer need not know the ID: a new member learns it over this link, and may be the only witness of an old disk.
 bool Link::AllowsRecovery(const HelloFrame& hello) const {
-  return cluster_id_ != ClusterId() && hello.cluster_id == cluster_id_;
+  return cluster_id_ != ClusterId() && !WhyForeign(hello);
 }
 
 // A boot is durable before it says hello, so the boot that the peer has accepted is a claim too.

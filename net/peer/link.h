@@ -15,8 +15,8 @@
 //   session frames may be lost, doubled and reordered: Raft bears that.
 // Two copies of one node: a side that is up refuses every other boot of its peer while the present one still answers. A node
 //   that stays refused in favour of another boot reports that (`displaced_by`). If the peer has seen a later boot and is not linked
-//   with it any more, the node needs a greater boot number (`later_boot`), and then recovers like an old disk. Until the cluster
-//   has an ID there is no recovery, so a life whose disk has forgotten an earlier one that a peer knows is refused for good (kOwnPast).
+//   with it any more, the node needs a greater boot number (`later_boot`), and then recovers like an old disk. Until a node
+//   knows the cluster's ID it cannot recover, so a life whose disk has forgotten an earlier one that a peer knows is refused for good (kOwnPast).
 // Old disks: each batch carries its sender's watermark (engine/peer/watermark.h), and hellos return the greatest
 //   one. A node that lacks it reports `OldDisk`, and ignores such hellos until its recovery is durable. The peer accepts
 //   it meanwhile, but keeps that watermark until a batch of the new boot arrives. A greater count of *this* boot than was sent

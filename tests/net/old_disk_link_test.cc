@@ -224,16 +224,18 @@ TEST_F(OldDiskLink, OnlyANewMemberLearnsTheCountOfRestores) {
   }
 }
 
-TEST_F(OldDiskLink, AWaitingNewMemberAcceptsARestoredNodeOnceThatIsRecovering) {
+TEST_F(OldDiskLink, AWaitingNewMemberStartsTheRecoveryOfARestoredNodeAndThenAcceptsIt) {
   const Lives met = peer_.TakeLives(kStart).value();
-  peer_ = Boot(kPeer, 2, {.met = met});
-  peer_.SetCluster(kBaseClusterVersion, ClusterId());
-  BootNode(30, {At(10, 50)});
-  EXPECT_FALSE(IsUp());
-  node_.SetDisk(PersistSeq(2), true);
-  Meet();
-  EXPECT_TRUE(IsUp());
-  EXPECT_FALSE(node_.is_disk_outdated());
+  for (const Watermark& disk : {At(10, 50), At(20, 6)}) {
+    peer_ = Boot(kPeer, 2, {.met = met});
+    peer_.SetCluster(kBaseClusterVersion, ClusterId());
+    EXPECT_TRUE(BootNode(30, {disk}));
+    EXPECT_FALSE(IsUp());
+    node_.SetDisk(PersistSeq(2), true);
+    Meet();
+    EXPECT_TRUE(IsUp());
+    EXPECT_FALSE(node_.is_disk_outdated());
+  }
 }
 
 }  // namespace
