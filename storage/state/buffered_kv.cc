@@ -205,6 +205,13 @@ std::optional<bool> BufferedKv::VisitCachedPage(
   return is_known && has_rows ? std::optional(more) : std::nullopt;
 }
 
+std::optional<KvLimit> BufferedKv::SegmentToLoad() const {
+  const KvLimit limit{KnownRanges::kNewSegmentKeys, max_prefetch_bytes() / 16};
+  if (limit.bytes == 0 || !known_.HasSpaceFor(limit.bytes, cache_.max_bytes() / 2))
+    return std::nullopt;
+  return limit;
+}
+
 void BufferedKv::CachePage(const KvDeleteRange& range, std::span<const KvRow> rows) const {
   const bool is_known = known_.Add(range, rows, cache_.max_bytes() / 2);
   cache_.SetOtherBytes(known_.bytes());

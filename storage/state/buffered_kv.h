@@ -56,6 +56,8 @@ class BufferedKv final : public Kv {
   bool CachesPage(std::string_view from, std::string_view to, KvLimit limit) const {
     return VisitCachedPage(from, to, limit, [](const PackedRow& /*row*/) {}).has_value();
   }
+  // How much the load of a short range should read, so that its neighbours need none; nullopt: the cache has no space for them.
+  std::optional<KvLimit> SegmentToLoad() const;
   // The disk as the owner reads it. Takes the lock.
   ReadAhead& read_ahead() const { return read_ahead_.Under(FirstUnsyncedLayer()); }
   // How many bytes may be read ahead of their use, so that they are still cached then.

@@ -68,9 +68,21 @@ std::uint64_t CacheLoader::LoadRange(const MapSpace& space, const RangeToLoad& r
     to = std::string(gaps_->FirstStop(from, to));
   }
   if (buffer_.CachesPage(from, to, {range.limit.rows, range.limit.bytes})) return kNoLoad;
-  std::optional<ReadAhead::Request> uncovered = buffer_.read_ahead().Uncovered(
-      std::move(from), std::move(to), {range.limit.rows, range.limit.bytes});
-  return uncovered ? Queue(*std::move(uncovered)) : kNoLoad;
+  std::optional<ReadAhead::Request> uncovered =
+      buffer_.read_ahead().Uncovered(std::move(from), to, {range.limit.rows, range.limit.bytes});
+  const std::uint64_t load = uncovered ? Queue(*std::move(uncovered)) : kNoLoad;
+  if (load != kNoLoad) QueueSegment(to, AfterPrefix(prefix));
+  return load;
+}
+
+// One for each job, so that it delays the job's readers little.
+void CacheLoader::QueueSegment(const std::string& from, const std::string& end_of_table) {
+  const std::optional<KvLimit> limit = buffer_.SegmentToLoad();
+  const std::string to(gaps_ == nullptr ? end_of_table : gaps_->FirstStop(from, end_of_table));
+  const bool is_in_gap = gaps_ != nullptr && gaps_->SkipGap(from) != from;
+  if (!limit || from >= to || is_in_gap || buffer_.CachesPage(from, to, {.rows = 1, .bytes = 1}))
+    return;
+  queued_.back().segment = {from, to, limit};
 }
 
 std::uint64_t CacheLoader::LoadMissing() {
@@ -124,12 +136,31 @@ void CacheLoader::Read(Job& job) const {
     bytes += job.pages.emplace_back(*std::move(page)).row_bytes;
     if (bytes >= read_ahead_.max_read_bytes()) break;
   }
+  ReadSegment(job);
   if (job.keys.empty()) return;
   const std::vector<std::string_view> keys(job.keys.begin(), job.keys.end());
   job.rows.reserve(keys.size());
   buffer_.disk().GetMany(
       keys, job.max_row_bytes,
       [&job](std::string_view key, OptionalBytes value) { job.rows.emplace_back(key, value); });
+}
+
+// A range that its limit has ended was not short.
+void CacheLoader::ReadSegment(Job& job) const {
+  if (!job.segment) return;
+  std::optional<ReadAhead::Page> page;
+  if (std::ranges::contains(job.pages, job.segment->from, &ReadAhead::Page::to))
+    page = read_ahead_.Read(*job.segment);
+  if (!page) return job.segment.reset();
+  job.segment->to = page->to;
+  job.pages.push_back(*std::move(page));
+}
+
+// The scan adds the unsynced writes, and caches what it returns.
+void CacheLoader::CacheSegment(const ReadAhead::Request& segment) {
+  read_ahead_.TryWithoutDisk([&] {
+    buffer_.Scan(segment.from, segment.to, segment.limit.value_or(KvLimit{1, 1})).IgnoreError();
+  });
 }
 
 void CacheLoader::AddPages(Job& job) {
@@ -141,6 +172,7 @@ void CacheLoader::AddPages(Job& job) {
 bool CacheLoader::Finish(Job& job) {
   ++finished_;
   AddPages(job);
+  if (job.segment) CacheSegment(*job.segment);
   if (job.keys.empty()) return true;
   if (!buffer_.CachesChangesSince(job.first_unsynced_layer)) return false;
   RowCache& cache = buffer_.cache();

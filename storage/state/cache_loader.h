@@ -2,6 +2,7 @@
 //
 // Model: uncached keys and ranges gather in a queue of loads. The driver takes each as a job with `Begin`, runs `Read` on another
 //   thread, and hands the job to `Finish`, in the same order. Keys go to the row cache, and ranges become pages (read_ahead.h).
+//   While the cache has space, the load of a short range also caches the *segment* after it (known_ranges.h).
 //   A job whose rows may have been overwritten meanwhile is discarded.
 // Limits: 16 MiB of queued keys, and four jobs of about 4 MiB each.
 // Errors: none. What cannot be read is left out, so its reader meets the error.
@@ -29,6 +30,7 @@ class CacheLoader final : public RowLoader {
     std::vector<std::string> keys = {};
     ReadNeed need = ReadNeed::kValue;
     std::vector<ReadAhead::Request> ranges = {};
+    std::optional<ReadAhead::Request> segment = {};  // it starts where one of the ranges ends
     std::size_t expected_rows = 0;
     std::uint32_t first_unsynced_layer = 0;
     std::size_t max_row_bytes = 0;  // depends on the cache's size, which `Read` must not look at
@@ -67,6 +69,9 @@ class CacheLoader final : public RowLoader {
   Job& OpenJob();
   std::uint64_t Queue(ReadAhead::Request range);
   void AddPages(Job& job);
+  void QueueSegment(const std::string& from, const std::string& end_of_table);
+  void ReadSegment(Job& job) const;
+  void CacheSegment(const ReadAhead::Request& segment);
 
   BufferedKv& buffer_;
   ReadAhead& read_ahead_;

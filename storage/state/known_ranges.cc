@@ -70,6 +70,11 @@ bool KnownRanges::Add(const KvDeleteRange& range, std::span<const KvRow> rows,
   return true;
 }
 
+bool KnownRanges::HasSpaceFor(std::size_t row_bytes, std::size_t max_weight) const {
+  const std::size_t key_bytes = std::min(row_bytes, kNewSegmentKeys * 2 * kBytesPerKey);
+  return weight() + row_bytes + WeightPerByte(max_weight) * key_bytes <= max_weight;
+}
+
 void KnownRanges::MakeSpace(std::size_t added_weight) {
   if (segments_.empty() || weight() + added_weight <= max_weight_) return;
   auto next = segments_.lower_bound(next_to_replace_);
@@ -98,7 +103,7 @@ void KnownRanges::AddUnknown(std::string_view from, std::string_view to,
   };
   if (segment == nullptr || segment->to != from) begin_at(from);
   for (const KvRow& row : rows) {
-    if (segment->keys.size() >= kMaxSegmentKeys / 4) {
+    if (segment->keys.size() >= kNewSegmentKeys) {
       end_at(row.key);
       begin_at(row.key);
     }

@@ -23,6 +23,7 @@ namespace quorate {
 class KnownRanges {
  public:
   static constexpr std::size_t kMaxSegmentKeys = 2048;
+  static constexpr std::size_t kNewSegmentKeys = kMaxSegmentKeys / 4;
 
   bool empty() const { return segments_.empty(); }
   // Of memory.
@@ -33,6 +34,8 @@ class KnownRanges {
                absl::FunctionRef<bool(std::string_view key)> visit);
   // `rows`: all that are present in the range. Returns false if there is no space, so that the range is not known.
   bool Add(const KvDeleteRange& range, std::span<const KvRow> rows, std::size_t max_weight);
+  // Whether a full segment with rows of this total size would fit without replacing another.
+  bool HasSpaceFor(std::size_t row_bytes, std::size_t max_weight) const;
   void OnWrite(const KvRowView& write);
   // Drops the segments that overlap the range.
   void Forget(std::string_view from, std::string_view to);
