@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "engine/base/strong.h"
 
@@ -125,6 +126,11 @@ class MapPort {
                                        ReadNeed /*need*/, std::string& copy) const {
     return LendCopy(Get(space, Table::kRow, key), copy);
   }
+  // Visits the first rows of a range of Table::kRow (`to` empty: no upper bound), for as long as they are in memory and intact, and
+  // `visit` returns true. `Scan` gives the rest. A row's checksum is verified only the first time, so use no more than its header.
+  using RowVisitor = absl::FunctionRef<bool(std::string_view key, std::string_view stored)>;
+  virtual void LendRows(const MapSpace& /*space*/, std::string_view /*from*/,
+                        std::string_view /*to*/, RowVisitor /*visit*/) const {}
   // A hint, without any effect that could be seen: these rows of Table::kRow are about to be read.
   virtual void Prefetch(const MapSpace& /*space*/, std::span<const std::string_view> /*keys*/,
                         ReadNeed /*need*/) const {}

@@ -80,6 +80,10 @@ using Summarizer =
 using TakeRow =
     absl::FunctionRef<void(std::string_view key, std::optional<std::string_view> value)>;
 
+// Returns whether to continue. `is_verified` is for the visitor to set: it starts as false, and may be kept with the row.
+using LentRowVisitor =
+    absl::FunctionRef<bool(std::string_view key, std::string_view value, bool& is_verified)>;
+
 // One step of a scrub, which reads a store's files back and verifies their checksums.
 struct ScrubStep {
   std::size_t bytes = 0;   // that it read or rewrote
@@ -122,6 +126,9 @@ class Kv : public KvReader {
                                        std::string& copy) const {
     return LendCopy(Get(key), copy);
   }
+  // Visits the first rows with from <= key < to, for as long as they are in memory.
+  virtual void LendRows(std::string_view /*from*/, std::string_view /*to*/,
+                        LentRowVisitor /*visit*/) const {}
   // A hint: these rows are about to be read.
   virtual void Prefetch(std::span<const std::string_view> /*keys*/, ReadNeed /*need*/) const {}
   // Reads ahead. It leaves out keys that it fails to read, and stops after about `max_bytes` of values.

@@ -73,7 +73,8 @@ void NeededRows::AddRangesOf(const TxnOp& op) {
   if (const auto* const range = std::get_if<RangeOp>(&op)) {
     const std::uint64_t max_rows = limits_.max_range_rows;
     AddRange(range->from, range->to,
-             range->limit == 0 ? max_rows : std::min(range->limit, max_rows));
+             range->limit == 0 ? max_rows : std::min(range->limit, max_rows),
+             range->keys_only ? RangeOp::kOmittedValueDivisor : 1);
   } else if (const auto* const erase = std::get_if<DeleteRangeOp>(&op)) {
     AddRange(erase->from, erase->to, limits_.max_loaded_range_rows);
   } else if (const auto* const query = std::get_if<HistoryReadOp>(&op)) {
@@ -110,13 +111,14 @@ void NeededRows::AddRange(const history::KeyRange& keys, std::uint64_t rows) {
 }
 
 // A reader looks at the row after its last, and so does the store.
-void NeededRows::AddRange(std::string_view from, std::string_view to, std::uint64_t rows) {
+void NeededRows::AddRange(std::string_view from, std::string_view to, std::uint64_t rows,
+                          std::size_t pages) {
   if (ranges_.size() == limits_.max_loaded_ranges || (!to.empty() && to <= from)) return;
   ranges_.push_back(
       {from,
        to,
        {.rows = static_cast<std::size_t>(std::min(rows, limits_.max_loaded_range_rows)) + 2,
-        .bytes = limits_.max_range_bytes / 2 * 5}});
+        .bytes = limits_.max_range_bytes / 2 * (3 + 2 * pages)}});
 }
 
 std::uint64_t NeededRows::Load(RowLoader& loader, const MapSpace& space,

@@ -42,7 +42,8 @@ class NeededRows {
   void AddLate(std::string_view payload);
   void AddRangesOf(const TxnOp& op);
   void AddRangesOf(const history::Step& step);
-  void AddRange(std::string_view from, std::string_view to, std::uint64_t rows);
+  void AddRange(std::string_view from, std::string_view to, std::uint64_t rows,
+                std::size_t pages = 1);
   void AddRange(const history::KeyRange& keys, std::uint64_t rows);
 
   const KvLimits& limits_;

@@ -17,7 +17,7 @@ namespace {
 constexpr std::uint8_t kCompareTag = 0;
 constexpr std::uint8_t kElseTag = 1;
 constexpr std::uint8_t kFirstOpTag = 2;
-constexpr std::uint8_t kNeedsStringTag = 128;  // added to it
+constexpr std::uint8_t kOptionTag = 128;  // added to it for `needs_string` or `keys_only`
 
 // Which parts of an OpResult follow its status. Stored: do not renumber.
 constexpr unsigned kHasNumber = 1;
@@ -32,6 +32,15 @@ template <class Op>
 bool NeedsString(const Op& op) {
   if constexpr (requires { op.needs_string; }) {
     return op.needs_string;
+  } else {
+    return false;
+  }
+}
+
+template <class Op>
+bool IsKeysOnly(const Op& op) {
+  if constexpr (std::is_same_v<Op, RangeOp>) {
+    return op.keys_only;
   } else {
     return false;
   }
@@ -53,8 +62,8 @@ struct TxnWriter : FieldWriter<Out> {
 
   void Add(const TxnOp& op) {
     const auto add = [&, this](const auto& one) {
-      this->out.U8(static_cast<std::uint8_t>(kFirstOpTag + op.index() +
-                                             (NeedsString(one) ? kNeedsStringTag : 0)));
+      this->out.U8(static_cast<std::uint8_t>(
+          kFirstOpTag + op.index() + (NeedsString(one) || IsKeysOnly(one) ? kOptionTag : 0)));
       one.Fields(one, *this);
     };
     std::visit(add, op);
@@ -119,11 +128,12 @@ void SummarizeStep(const history::Step& step, TxnSummary& summary) {
 }
 
 void DecodeTaggedOperation(std::uint8_t tag, TxnReader& decoder, TxnOp& op) {
-  DecodeOperation(std::size_t{tag} % kNeedsStringTag - kFirstOpTag, decoder, op);
-  if (tag < kNeedsStringTag) return;
+  DecodeOperation(std::size_t{tag} % kOptionTag - kFirstOpTag, decoder, op);
+  if (tag < kOptionTag) return;
   const auto mark = [&decoder](auto& one) {
     if constexpr (requires { one.needs_string; }) one.needs_string = true;
-    if (!NeedsString(one)) decoder.in.Fail();
+    if constexpr (requires { one.keys_only; }) one.keys_only = true;
+    if (!NeedsString(one) && !IsKeysOnly(one)) decoder.in.Fail();
   };
   std::visit(mark, op);
 }
@@ -167,7 +177,8 @@ struct FieldSummarizer {
     const bool is_blind = Op::kClass == OpClass::kBlindWrite && !NeedsString(op);
     summary.is_blind &= is_blind || kIsWithoutRows;
     summary.needs_string |= NeedsString(op);
-    summary.has_new_operation |= kIsOneOf<Op, GetFieldsOp, ChangeFieldsOp, RenameOp>;
+    summary.has_new_operation |=
+        kIsOneOf<Op, GetFieldsOp, ChangeFieldsOp, RenameOp> || IsKeysOnly(op);
     summary.hash_writes += kIsOneOf<Op, ChangeFieldsOp, RenameOp> ? 1 : 0;
     summary.has_range |= kIsOneOf<Op, RangeOp, CountOp, DeleteRangeOp>;
     without_rows += kIsWithoutRows ? 1 : 0;
@@ -243,6 +254,7 @@ struct FieldRenderer {
           } else {
             one.Fields(one, *this);
           }
+          if (IsKeysOnly(one)) out += " keys_only=1";
           out += NeedsString(one) ? " needs_string=1)" : ")";
         },
         op);

@@ -85,12 +85,15 @@ struct GetOp {
 // The rows with from <= key < to (`to` empty: no upper bound), at most `limit` (0: any number) and within
 // KvLimits::max_range_rows and max_range_bytes. If more may follow, `value` is the key to continue from. In an eventual
 // era a page also ends after max_range_rows deleted or expired rows, so it may be empty.
+// With `keys_only` the values are empty, and each counts towards the page with an eighth of its size: it may have to be read.
 struct RangeOp {
   static constexpr const char* kName = "range";
   static constexpr OpClass kClass = OpClass::kRead;
+  static constexpr std::size_t kOmittedValueDivisor = 8;
   std::string_view from;
   std::string_view to;
   std::uint64_t limit = 0;
+  bool keys_only = false;
 
   static void Fields(auto& self, auto&& field) {
     field("from", self.from, FieldRole::kOther);
@@ -339,7 +342,7 @@ struct RenameOp {
   }
 };
 
-// `needs_string`, and the operations from GetFieldsOp on, may enter a log only from cluster version 8.
+// `needs_string`, `keys_only`, and the operations from GetFieldsOp on, may enter a log only from cluster version 8.
 using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
                            IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp, ClaimOp,
                            VersionOp, BatchOp, LeasedPutOp, GetFieldsOp, ChangeFieldsOp, RenameOp>;

@@ -66,8 +66,8 @@ class QuerySource final : public TxnSource {
     return KeepKey(rows_.FirstKey(from, to), keys_);
   }
   // A strong era makes no tombstones, and removes inherited ones and expired rows soon, so they end no page.
-  absl::Status ForEach(std::string_view from, std::string_view to, std::size_t rows,
-                       Visitor visit) override {
+  absl::Status ForEach(const RangeOp& range, std::size_t rows, Visitor visit) override {
+    const std::string_view from = range.from;
     const bool is_strong = meta_.mode.mode == Mode::kStrong;
     const bool uses_runs = runs_ != nullptr && !is_strong;
     const std::string* const known_end = uses_runs ? runs_->EndOfRunAt(from) : nullptr;
@@ -84,8 +84,9 @@ class QuerySource final : public TxnSource {
       // A page that has skipped a run passes only what a consumer may have deleted since its last call.
       return visit(key, {.ends_page = start != from && tombstones > limits_.tombstones_after_run});
     };
-    absl::Status scanned =
-        rows_.ForEachStored(start, to, {.rows = rows, .bytes = kScanPage.bytes}, take);
+    const MapLimit page{.rows = rows, .bytes = kScanPage.bytes};
+    absl::Status scanned = range.keys_only ? rows_.ForEachHeader(start, range.to, page, take)
+                                           : rows_.ForEachStored(start, range.to, page, take);
     if (scanned.ok() && uses_runs && (known_end != nullptr || tombstones > page_rows_))
       runs_->Add(from, run_end);
     return scanned;
@@ -245,7 +246,7 @@ TxnContext QueryLimitsOf(const Txn& txn, TxnContext context) {
       txn.compares.empty() && txn.then.size() == 1 ? txn.then.data() : nullptr;
   if (std::get_if<GetOp>(only) == nullptr && std::get_if<RangeOp>(only) == nullptr) return context;
   context.reply_space = context.sizes.max_batch_bytes =
-      2 * kMostValueBytes + context.max_range_bytes;
+      2 * kMostValueBytes + RangeOp::kOmittedValueDivisor * context.max_range_bytes;
   context.sizes.max_batch_operations = context.max_range_rows + 1;
   return context;
 }

@@ -111,8 +111,10 @@ class TxnEvaluator {
     };
     const auto add = [&](std::string_view key, const Row& row) {
       if (!row.value) return;
-      bytes += key.size() + row.size();
-      result.rows.push_back({Returned(key), row.version, Returned(row.bytes()), row.expiry_ms});
+      bytes +=
+          key.size() + (op.keys_only ? row.size() / RangeOp::kOmittedValueDivisor : row.size());
+      result.rows.push_back(
+          {Returned(key), row.version, Returned(op.keys_only ? "" : row.bytes()), row.expiry_ms});
     };
     if (!effect_.writes.empty()) {
       auto key = FirstKey(op.from, op.to);
@@ -120,19 +122,18 @@ class TxnEvaluator {
       if (key) result.value = Returned(*key);
       return;
     }
-    failure_ =
-        source_.ForEach(op.from, op.to, limit + 1, [&](std::string_view key, const TxnRow& row) {
-          if (!row.value && !row.ends_page && ++absent <= max_rows) return true;
-          if (!row.value || is_full()) {
-            result.value = Returned(key);
-            return false;
-          }
-          CountVisit();
-          const Row stored = WithOpenValue(key, row);
-          CountLookup(stored);
-          add(key, stored);
-          return !is_too_big_;
-        });
+    failure_ = source_.ForEach(op, limit + 1, [&](std::string_view key, const TxnRow& row) {
+      if (!row.value && !row.ends_page && ++absent <= max_rows) return true;
+      if (!row.value || is_full()) {
+        result.value = Returned(key);
+        return false;
+      }
+      CountVisit();
+      const Row stored = WithOpenValue(key, row);
+      CountLookup(stored);
+      add(key, stored);
+      return !is_too_big_;
+    });
   }
 
   void Run(const CountOp& /*op*/, OpResult& result) {
@@ -497,10 +498,9 @@ void TxnWrites::clear() {
   map::clear();
 }
 
-absl::Status TxnSource::ForEach(std::string_view from, std::string_view to, std::size_t /*rows*/,
-                                Visitor visit) {
-  for (std::string next(from); to.empty() || next < to;) {
-    const absl::StatusOr<std::optional<std::string_view>> key = FirstKey(next, to);
+absl::Status TxnSource::ForEach(const RangeOp& range, std::size_t /*rows*/, Visitor visit) {
+  for (std::string next(range.from); range.to.empty() || next < range.to;) {
+    const absl::StatusOr<std::optional<std::string_view>> key = FirstKey(next, range.to);
     if (!key.ok() || !*key) return key.status();
     const absl::StatusOr<TxnRow> row = Find(**key);
     if (!row.ok() || !visit(**key, *row)) return row.status();

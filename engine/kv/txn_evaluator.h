@@ -57,11 +57,10 @@ class TxnSource {
   // The first present key with from <= key < to (`to` empty: no upper bound). It stays valid as long as the source.
   virtual absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                                    std::string_view to) = 0;
-  // Visits the keys in that range in order, until `visit` returns false. A source that limits the cost of a page passes
+  // Visits the keys of the range in order, until `visit` returns false. A source that limits the cost of a page passes
   // absent keys too. `rows`: how many present ones are probably needed.
   using Visitor = absl::FunctionRef<bool(std::string_view key, const TxnRow& row)>;
-  virtual absl::Status ForEach(std::string_view from, std::string_view to, std::size_t rows,
-                               Visitor visit);
+  virtual absl::Status ForEach(const RangeOp& range, std::size_t rows, Visitor visit);
   virtual std::uint64_t StoredKeys() const = 0;
 };
 

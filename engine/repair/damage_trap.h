@@ -42,6 +42,10 @@ class DamageTrap final : public MapPort {
                 ReadNeed need) const override {
     store_.Prefetch(space, keys, need);
   }
+  void LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                RowVisitor visit) const override {
+    store_.LendRows(space, from, to, visit);
+  }
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;
   absl::Status Drop(const MapSpace& space) override { return store_.Drop(space); }
   absl::StatusOr<std::vector<MapSpace>> Spaces() const override { return store_.Spaces(); }

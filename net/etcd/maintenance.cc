@@ -104,8 +104,9 @@ struct KeyHash {
 };
 
 void AddToHash(const std::vector<history::KeyValue>& rows, pb::HashKVResponse& out) {
+  std::string fields;
   for (const history::KeyValue& row : rows) {
-    std::string fields;
+    fields.clear();
     Encoder encoder(fields);
     encoder.Bytes(row.key);
     for (const std::int64_t number :

@@ -33,6 +33,12 @@ struct TxnDraft {
   std::size_t operations() const { return txn->then.size(); }
 };
 
+// For a reader of the range that ignores values. Below cluster version 8 it still gets them.
+inline RangeOp RangeOfKeys(const NodeView& view, RangeOp range) {
+  range.keys_only = view.cluster_version() >= kClusterVersion8;
+  return range;
+}
+
 // `ops`: the results of the command's own operations.
 using OpResults = std::span<const OpResult>;
 using OpsFormatter = std::function<void(OpResults ops, const service::Result&, ValueWriter&)>;

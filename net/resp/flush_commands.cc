@@ -5,6 +5,7 @@
 
 #include "net/api/data.h"
 #include "net/api/errors.h"
+#include "net/resp/data_commands.h"
 #include "net/resp/own_commands.h"
 
 namespace quorate {
@@ -69,7 +70,7 @@ class NamespaceFlush {
   }
 
   void ReadPage(std::string_view from) const {
-    Submit({RangeOp{from, ""}},
+    Submit({RangeOfKeys(call_->node().view, {from, ""})},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
              if (!flush.ReportsFailure(result, out)) flush.DeletePage(api::OnlyResult(result));
            });

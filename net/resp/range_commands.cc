@@ -9,6 +9,7 @@
 #include "engine/rows/collection.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
+#include "net/resp/data_commands.h"
 #include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
@@ -29,8 +30,8 @@ struct KeySpan {
   std::string to;
 };
 
-service::Execute ReadOfPage(const KeySpan& range, std::uint64_t limit = 0) {
-  return {{RangeOp{range.from, range.to, limit}}};
+service::Execute ReadOfKeys(const Session& call, const KeySpan& range, std::uint64_t limit = 0) {
+  return {{RangeOfKeys(call.node().view, {range.from, range.to, limit})}};
 }
 
 struct ScanWords {
@@ -105,8 +106,8 @@ struct KeysListing {
 };
 
 void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
-  call.SubmitStep(ReadOfPage(listing->range), [&call, listing](const service::Result& result,
-                                                               ValueWriter& out) {
+  call.SubmitStep(ReadOfKeys(call, listing->range), [&call, listing](const service::Result& result,
+                                                                     ValueWriter& out) {
     if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
     const ScanPage page = PageOf(listing->scan, api::OnlyResult(result));
     for (const std::string_view key : page.keys)
@@ -125,7 +126,7 @@ void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
 // Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
 void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left) {
   call.SubmitStep(
-      ReadOfPage({std::move(from), ""}, kRowsOfSample),
+      ReadOfKeys(call, {std::move(from), ""}, kRowsOfSample),
       [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
         if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
         const OpResult& page = api::OnlyResult(result);
@@ -230,16 +231,19 @@ void RunScan(Session& call, Words words) {
     if (*entry == nullptr) return call.Error(kUnknownCursor);
     range.from = std::max<std::string_view>(range.from, ScanCursors::PositionIn(**entry));
   }
-  call.Ask(ReadOfPage(range, limit), [&sessions, scan, from](const service::Result& result,
-                                                             ValueWriter& out) {
-    const ScanPage page = PageOf(scan, api::OnlyResult(result));
-    out.Array(2);
-    out.Bulk(std::to_string(page.next
-                                ? ScanCursors::Keep(sessions.caches.cursors, result.group, from,
-                                                    sessions.cursors.NextNumber(), *page.next)
-                                : 0));
-    WriteKeys(page.keys, out);
-  });
+  // Only a value shows its type.
+  service::Execute read = scan.type ? service::Execute{{RangeOp{range.from, range.to, limit}}}
+                                    : ReadOfKeys(call, range, limit);
+  call.Ask(
+      std::move(read), [&sessions, scan, from](const service::Result& result, ValueWriter& out) {
+        const ScanPage page = PageOf(scan, api::OnlyResult(result));
+        out.Array(2);
+        out.Bulk(std::to_string(page.next
+                                    ? ScanCursors::Keep(sessions.caches.cursors, result.group, from,
+                                                        sessions.cursors.NextNumber(), *page.next)
+                                    : 0));
+        WriteKeys(page.keys, out);
+      });
 }
 
 // Replies with the rows, and the key to continue from or null. A page without rows may still have such a key.

@@ -69,6 +69,20 @@ absl::StatusOr<LentRow> CheckedKv::Lend(std::string_view key, ReadNeed need,
   return row;
 }
 
+void CheckedKv::LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const {
+  std::string next(from);
+  backend().LendRows(from, to, [&](std::string_view key, std::string_view value, bool& verified) {
+    const std::vector<KvRow> expected = reference_.Scan(next, to, {.rows = 1, .bytes = 1})->rows;
+    const bool is_next = !expected.empty() && expected.front().key == key;
+    if (is_next && reference_.corrupt_keys().contains(expected.front().key)) return false;
+    verdicts_.Expect(Check::kBackendResult, is_next && expected.front().value == value, [&] {
+      return absl::StrCat(name_, " does not lend the first written row from key ", HexKey(next));
+    });
+    next = std::string(key) + '\0';
+    return visit(key, value, verified);
+  });
+}
+
 absl::StatusOr<KvPage> CheckedKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                        KvLimit limit) const {
   return ScanBoth({backend(), reference_, reference_.corrupt_keys()}, from, to, limit);

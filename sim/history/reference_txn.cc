@@ -204,10 +204,11 @@ class ReferenceRun {
       }
       ++visits_;
       const ModelRow& row = *LookUp(key);
-      page_bytes += key.size() + row.value.size();
-      result.rows.push_back({key, row.version, row.value, row.expiry_ms});
+      const std::string value = op.keys_only ? "" : row.value;
+      page_bytes += key.size() + std::max(value.size(), row.value.size() / 8);
+      done_.bytes_returned += key.size() + value.size();
+      result.rows.push_back({key, row.version, value, row.expiry_ms});
     }
-    done_.bytes_returned += page_bytes;
     return result;
   }
 

@@ -308,6 +308,11 @@ class SimMap final : public MapPort {
     EndLoan();
     store_.Prefetch(space, keys, need);
   }
+  void LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                RowVisitor visit) const override {
+    EndLoan();
+    store_.LendRows(space, from, to, visit);
+  }
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;
   absl::StatusOr<ReadablePage> ScanReadable(const MapSpace& space, Table table,

@@ -184,16 +184,51 @@ absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std
   return page;
 }
 
+// Rows lie anywhere in memory, so they are prefetched in batches. These grow, because many scans need only a few.
+bool BufferedKv::ForEachKnownKey(
+    std::string_view from, std::string_view to,
+    absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const {
+  constexpr std::size_t kMaxBatch = 64;
+  absl::InlinedVector<std::string_view, kMaxBatch> keys;
+  std::size_t batch = 4;
+  bool continues = true;
+  const auto visit_batch = [&] {
+    const std::span<const std::uint32_t> hashes = cache_.Expect(keys);
+    for (std::size_t i = 0; i < keys.size() && continues; ++i)
+      continues = visit(keys[i], hashes[i]);
+    keys.clear();
+    batch = std::min(2 * batch, kMaxBatch);
+    return continues;
+  };
+  const bool is_known = known_.ForEach(from, to, [&](std::string_view key) {
+    keys.push_back(key);
+    return keys.size() < batch || visit_batch();
+  });
+  return !visit_batch() || is_known;
+}
+
+void BufferedKv::LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const {
+  ForEachKnownKey(from, to, [&](std::string_view key, std::uint32_t hash) {
+    PackedRow* const row = cache_.Find(key, hash);
+    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
+    if (!value) return false;
+    bool is_verified = row->is_verified;
+    const bool continues = visit(key, *value, is_verified);
+    row->is_verified = is_verified;
+    return continues;
+  });
+}
+
 std::optional<bool> BufferedKv::VisitCachedPage(
     std::string_view from, std::string_view to, KvLimit limit,
     absl::FunctionRef<void(const PackedRow&)> visit) const {
   KvLimit page;
   bool has_rows = true;
   bool more = false;
-  const bool is_known = known_.ForEach(from, to, [&](std::string_view key) {
+  const bool is_known = ForEachKnownKey(from, to, [&](std::string_view key, std::uint32_t hash) {
     more = page.rows == limit.rows || (page.rows > 0 && page.bytes >= limit.bytes);
     if (more) return false;
-    const PackedRow* const row = cache_.Find(key, HashOfKey(key));
+    const PackedRow* const row = cache_.Find(key, hash);
     const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
     has_rows = value.has_value();
     if (!value) return false;

@@ -37,6 +37,7 @@ class BufferedKv final : public Kv {
                                std::string& copy) const override;
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override;
+  void LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const override;
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override;
   void SetSummarizer(const Summarizer& summarizer) override { cache_.SetSummarizer(summarizer); }
   absl::Status Write(KvBatch batch) override;
@@ -95,6 +96,9 @@ class BufferedKv final : public Kv {
   template <class T>
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
+  // As `KnownRanges::ForEach`, with the hash of each key.
+  bool ForEachKnownKey(std::string_view from, std::string_view to,
+                       absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const;
   // Returns `KvPage::more`; nullopt if the page needs the disk, whatever it has visited.
   std::optional<bool> VisitCachedPage(std::string_view from, std::string_view to, KvLimit limit,
                                       absl::FunctionRef<void(const PackedRow&)> visit) const;

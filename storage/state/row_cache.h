@@ -60,7 +60,9 @@ class RowCache {
   PackedRow* Find(std::string_view key, std::uint32_t hash) {
     if (next_expected_ < expected_.size()) index_.PrefetchRow(expected_[next_expected_++]);
     PackedRow* const row = Peek(key, hash);
-    if (row != nullptr) row->is_used = !std::exchange(row->is_prefetched, false);
+    if (row == nullptr) return nullptr;
+    row->is_used = !row->is_prefetched;
+    row->is_prefetched = false;
     return row;
   }
   // Requires: `Find` finds no row.

@@ -56,12 +56,13 @@ class PackedRow {
     return true;
   }
 
-  std::uint32_t layer = 0;     // in which it was written; 0: it was read from the disk
-  std::uint32_t erasures = 0;  // `ErasedRanges::count` when it was indexed
-  bool is_indexed = false;     // the cache finds it under its key
-  bool is_used = false;        // since it was last considered for eviction
-  bool is_prefetched = false;  // and not found yet: the first lookup is no reuse
-  bool is_superseded = false;  // by another row of the same layer
+  std::uint32_t layer = 0;         // in which it was written; 0: it was read from the disk
+  std::uint32_t erasures = 0;      // `ErasedRanges::count` when it was indexed
+  bool is_indexed = false;         // the cache finds it under its key
+  bool is_used = false;            // since it was last considered for eviction
+  bool is_prefetched : 1 = false;  // and not found yet: the first lookup is no reuse
+  bool is_verified : 1 = false;    // see `LentRowVisitor`
+  bool is_superseded = false;      // by another row of the same layer
 
  private:
   friend class RowChunk;

@@ -180,6 +180,20 @@ TEST(KvTxn, ATypedQueryGetsTheResultOfTheEncodedOne) {
   EXPECT_EQ(bed.machine.Answer(txn).value(), bed.Ask(BatchOf({txn})));
 }
 
+TEST(KvTxn, ARangeOfKeysHasNoValuesAndLongerPages) {
+  Bed bed;
+  const std::string value(KvLimits().max_range_bytes / 2, 'v');
+  for (char key = 'a'; key <= 't'; ++key) bed.Do(PutTxn(std::string(1, key), value));
+  EXPECT_EQ(KeysIn(bed.Ask(BatchOf({TxnOf({RangeOp{}})})).results.at(0)), "ab");
+  const std::string batch = BatchOf({TxnOf({RangeOp{.from = "", .to = "", .keys_only = true}})});
+  const OpResult page = bed.Ask(batch).results.at(0);
+  EXPECT_EQ(KeysIn(page), "abcdefghijklmnop");
+  EXPECT_EQ(page.value, "q");
+  EXPECT_EQ(page.rows.at(1).version, At(2));
+  for (const ReplyRow& row : page.rows) EXPECT_EQ(row.value, "");
+  EXPECT_EQ(bed.Do(batch).results.at(0), page) << "in the log";
+}
+
 TEST(KvTxn, AVersionOpTellsTheVersionOfTheWrittenRows) {
   Bed bed;
   bed.Do(PutTxn("a", "1"));

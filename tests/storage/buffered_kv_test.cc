@@ -489,6 +489,50 @@ TEST_F(Lists, ASecondListNeedsNoDiskAndShowsLaterWrites) {
   EXPECT_EQ(loader.LoadRange(kSpace, {"000000", "999999", {500, kMiB}}), CacheLoader::kNoLoad);
 }
 
+TEST_F(Lists, ListedRowsAreLentUntilOneIsUnknownAndStayVerified) {
+  Fill(2000);
+  List(0, 100);
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}, KvDelete{StoredKey(2)}}).ok());
+  const std::vector<KvRow> expected = kv_.Scan(StoredKey(0), StoredKey(100), kAll)->rows;
+  for (const bool is_second : {false, true}) {
+    std::vector<KvRow> rows;
+    kv_.LendRows(StoredKey(0), StoredKey(200),
+                 [&](std::string_view key, std::string_view value, bool& is_verified) {
+                   EXPECT_EQ(std::exchange(is_verified, true), is_second);
+                   rows.push_back({std::string(key), std::string(value)});
+                   return true;
+                 });
+    EXPECT_EQ(rows, expected);
+  }
+}
+
+TEST_F(Lists, TheLoadOfAShortRangeServesTheNextOnesUntilTheCacheIsFull) {
+  Fill(20'000);
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(11), "unsynced"}}).ok());
+  CacheLoader loader(kv_);
+  // Returns whether it was loaded.
+  const auto read = [&](std::uint64_t first, std::size_t rows) {
+    const std::size_t prefix = TablePrefix(kSpace, Table::kRow).size();
+    const std::string from = StoredKey(first).substr(prefix);
+    const std::string to = StoredKey(first + 10).substr(prefix);
+    loader.LoadRange(kSpace, {from, to, {100, kMiB}});
+    std::optional<CacheLoader::Job> job = loader.Begin();
+    if (job) {
+      loader.Read(*job);
+      loader.Finish(*job);
+    }
+    EXPECT_EQ(List(first, first + 10), rows);
+    return job.has_value();
+  };
+  EXPECT_TRUE(read(0, 5));
+  ASSERT_TRUE(kv_.Sync().ok());
+  EXPECT_FALSE(read(10, 6));
+  EXPECT_FALSE(read(40, 5));
+  for (std::uint64_t first = 100; first < 30'000; first += 100) read(first, 5);
+  EXPECT_TRUE(read(30'000, 5));
+  EXPECT_TRUE(read(30'010, 5));
+}
+
 TEST_F(Lists, ARepeatedFirstPageNeedsNoDisk) {
   Fill(2000);
   for (const bool is_first : {true, false}) {
