@@ -103,6 +103,7 @@ absl::Status MirroredKv::SyncMirror() {
   for (SegmentLog* const log : {&main_->log(), &mirror_.store().log()})
     log->CheckFile(log->newest()).IgnoreError();
   absl::Status status = RepairAndSyncMirror();
+  if (status.ok()) status = main_->log().FillAhead();
   return main_->log().Fail(status.ok() ? mirror_.RotateEarly() : status);
 }
 

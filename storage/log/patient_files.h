@@ -50,6 +50,7 @@ class PatientFiles final : public SegmentFiles {
     return files_->Write(id, at, bytes);
   }
   absl::Status Sync(std::uint32_t id) override { return files_->Sync(id); }
+  void Evict(std::uint32_t id) override { files_->Evict(id); }
   absl::StatusOr<std::uint64_t> Size(std::uint32_t id) override { return files_->Size(id); }
   std::size_t block_bytes() const override { return files_->block_bytes(); }
 

@@ -105,6 +105,9 @@ class Folder final : public SegmentFiles {
   absl::Status Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) override;
   absl::StatusOr<std::string> Read(std::uint32_t id, std::uint64_t at, std::size_t size) override;
   absl::Status Sync(std::uint32_t id) override;
+  void Evict(std::uint32_t id) override {
+    posix_fadvise(DescriptorOf(id), 0, 0, POSIX_FADV_DONTNEED);
+  }
   absl::StatusOr<std::string> ReadUncached(std::uint32_t id, std::uint64_t at,
                                            std::size_t size) override;
   absl::StatusOr<std::uint64_t> Size(std::uint32_t id) override;

@@ -51,6 +51,8 @@ class SegmentFiles {
                                            std::size_t size) = 0;
   // What was written to the file is durable when this returns OK.
   virtual absl::Status Sync(std::uint32_t id) = 0;
+  // A hint: drops what is synced of the file from the page cache.
+  virtual void Evict(std::uint32_t /*id*/) {}
   // Like `Read`, but from the disk rather than the page cache, where that is possible.
   virtual absl::StatusOr<std::string> ReadUncached(std::uint32_t id, std::uint64_t at,
                                                    std::size_t size) {

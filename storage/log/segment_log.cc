@@ -74,6 +74,7 @@ absl::StatusOr<SegmentPosition> SegmentLog::Append(SegmentDraft& draft) {
     if (absl::IsDataLoss(status) && !is_retry) continue;
     if (!status.ok()) return Fail(std::move(status));
     layout_.segments.back().end += static_cast<std::uint32_t>(bytes);
+    appended_since_fill_ += bytes;
     layout_.last_record_at = at.at;
     layout_.last_record_crc = Decoder(record).U32();
     return SegmentPosition{at.segment, at.at + kRecordHeaderBytes};
@@ -84,6 +85,31 @@ absl::Status SegmentLog::Sync() {
   if (!failure_.ok() || synced_ == end()) return failure_;
   absl::Status status = files_->Sync(segment(newest()).file.id);
   return Fail(status.ok() ? NotifySynced() : status);
+}
+
+absl::Status SegmentLog::FillAhead() {
+  const std::size_t recent = std::exchange(appended_since_fill_, 0);
+  // At a higher rate the appends are large, and twice the writes would cost more than they save.
+  if (!failure_.ok() || recent == 0 || recent > segment_bytes_ / 8) return failure_;
+  if (synced_ != end() || !IsHealthy(newest())) return absl::OkStatus();
+  const SegmentFiles::File& file = segment(newest()).file;
+  // No block with a record is written. The page cache keeps a file in pieces as large as its writes, so they are small.
+  const std::size_t piece = 4 * files_->block_bytes();
+  const std::size_t first_free = (end().at + piece - 1) / piece * piece;
+  const bool continues = filled_.segment == newest() && filled_.at >= first_free;
+  std::size_t at = continues ? filled_.at : first_free;
+  if (at >= file.size || at > first_free + 2 * recent) return absl::OkStatus();
+  if (!continues) files_->Evict(file.id);
+  const std::size_t fill_end =
+      std::min<std::size_t>(file.size, first_free + 2 * recent + 4 * piece);
+  const std::string zeros(piece, '\0');
+  for (; at < fill_end; at += piece) {
+    absl::Status status = WriteAt({newest(), static_cast<std::uint32_t>(at)},
+                                  std::string_view(zeros).substr(0, file.size - at));
+    if (!status.ok()) return absl::IsDataLoss(status) ? absl::OkStatus() : Fail(std::move(status));
+  }
+  filled_ = {newest(), static_cast<std::uint32_t>(at)};
+  return Fail(files_->Sync(file.id));
 }
 
 absl::Status SegmentLog::NotifySynced() {

@@ -34,6 +34,9 @@ class SegmentLog {
   // Returns the position of the payload.
   absl::StatusOr<SegmentPosition> Append(SegmentDraft& draft);
   absl::Status Sync();
+  // Call it about once a second. While little is appended, it writes zeros over the space of the next appends. Their syncs then need
+  // no allocation by the file system, and write back no large piece of the page cache that a former use of the file has left.
+  absl::Status FillAhead();
   // Syncs, and starts a segment with space for at least `record_bytes`.
   absl::Status BeginSegment(std::size_t record_bytes);
   // Requires: oldest() < newest().
@@ -98,6 +101,8 @@ class SegmentLog {
   std::uint32_t oldest_;
   std::uint32_t newest_damaged_ = 0;
   SegmentPosition synced_;
+  SegmentPosition filled_;               // `FillAhead` has written up to here
+  std::size_t appended_since_fill_ = 0;  // bytes
   std::size_t max_spare_files_ = 1;
   bool is_resumed_ = false;
   SyncListener sync_listener_;

@@ -7,7 +7,9 @@ import clusters
 KEYS = 100_000
 RESP_LOADS = ['set', 'set --depth 16', 'get', 'get --depth 16', 'get --depth 16 --stale', 'set --depth 16 --ns carts',
               'ycsb-a --ns carts', 'ycsb-a --distribution zipfian', 'incr', 'multi', 'getex', 'script']
-GRPC_LOADS = ['set', 'get', 'ycsb-a', 'cas', 'watch --keys 64']
+GRPC_LOADS = ['set', 'get', 'ycsb-a', 'cas', 'watch --keys 64',
+              # Single writes take other paths than batches do, and the compiler would move those away as cold code.
+              'set --clients 1 --size 4096', 'cas --clients 1', 'objects --clients 1 --size 4096 --puts-per-second 1000']
 
 
 class TrainedCluster(clusters.GrpcQuorate):

@@ -71,6 +71,29 @@ TEST_F(MirroredLog, ADurableWriteIsOneSyncAndOneMoreWrite) {
   }
 }
 
+TEST_F(MirroredLog, TheSpaceAheadIsFilledOnlyAtALowRateAndNoRecordIsLost) {
+  disk_.options.segment_bytes = 1 << 16;
+  Open();
+  const auto fills_after = [this](int writes) {
+    WriteDurably(*kv_, writes);
+    const std::uint64_t before = disk_.main.counts().syncs;
+    EXPECT_TRUE(kv_->SyncMirror().ok());
+    return disk_.main.counts().syncs > before;
+  };
+  EXPECT_TRUE(fills_after(1));
+  EXPECT_FALSE(fills_after(1)) << "enough is left";
+  EXPECT_FALSE(fills_after(100));
+  EXPECT_FALSE(fills_after(0));
+  int fills = 0;
+  for (int round = 0; round < 200; ++round) fills += fills_after(5) ? 1 : 0;
+  EXPECT_GT(fills, 10);
+  EXPECT_LT(fills, 40);
+  Kill();
+  Open();
+  EXPECT_TRUE(kv_->damage().ok());
+  for (const auto& [key, value] : rows_) EXPECT_EQ(*kv_->Get(key), value);
+}
+
 TEST_F(MirroredLog, ADamagedLastRecordKeepsItsMetadata) {
   Open();
   WriteDurably(*kv_, 3);
