@@ -29,6 +29,7 @@ GRPC_PORTS_AHEAD = 300
 SCALED_SETTINGS = {'cache_mb': 256, 'map_buffer_mb': 64, 'log_budget_mb': 512}
 RETAINED_REVISIONS = 1_000_000
 RETAINED_BYTES = 256 << 20
+READS = ('get', 'keys', 'scan', 'randomkey')  # workloads of `quorate bench`
 COMPACTION_SECONDS = 300  # kube-apiserver's default --etcd-compaction-interval
 
 
@@ -424,4 +425,4 @@ class Redis(Cluster):
     def load(self, load, seconds):
         """Its nearest to a strong write is one that a replica has received. Only reads can be spread."""
         return self.resp_load(self.places if load.spread else self.places[:1], *self.load_flags(load, seconds), '--depth', load.depth,
-                              *(['--wait', 1] if load.consistency == 'strong' else []))
+                              *(['--wait', 1] if load.consistency == 'strong' and load.workload not in READS else []))

@@ -7,6 +7,7 @@
 #include <cinttypes>
 #include <cstring>
 #include <deque>
+#include <functional>
 #include <vector>
 
 #include "tests/bench/grpc_channel.h"
@@ -183,6 +184,33 @@ class Load {
     }
   }
 
+  // No range is read twice, so this measures first reads if nothing has listed the keys before.
+  void RunRanges() {
+    const std::size_t first = options_.data.keys / 100;  // shorter prefixes have longer ranges
+    const std::size_t count = options_.data.keys / 10 - first;
+    cli::BenchData order({.keys = count, .distribution = cli::KeyDistribution::kEachOnce});
+    RunOneByOne(count, [&] {
+      const std::string prefix = Key(first + order.NextKey());
+      const std::string reply =
+          CallAndWait(kRange, Bytes(1, prefix + '0') + Bytes(2, prefix + ':'));
+      if (Find(reply, 4).number < 10) Fail("a range lacks keys");
+    });
+  }
+
+  // Each renewal has a stream of its own, as with `KeepAliveOnce` of etcd's client.
+  void RunKeepAlives() {
+    const std::uint64_t lease =
+        Find(CallAndWait("/etcdserverpb.Lease/LeaseGrant", Number(1, 60)), 2).number;
+    RunOneByOne(SIZE_MAX, [&] {
+      if (Find(CallAndWait("/etcdserverpb.Lease/LeaseKeepAlive", Number(1, lease)), 3).number == 0)
+        Fail("the lease has expired");
+    });
+  }
+
+  void RunHashes() {
+    RunOneByOne(SIZE_MAX, [&] { CallAndWait("/etcdserverpb.Maintenance/HashKV", ""); });
+  }
+
   // `sent` includes the warm-up. A preload's rate counts keys, and a watch load counts events.
   void Print() {
     if (latencies_.empty()) Fail("no operation completed");
@@ -240,6 +268,16 @@ class Load {
     ChannelOf(0).Start(call, method, request);
     for (++pending_; pending_ > 0;) Poll(kSecond);
     return reply;
+  }
+
+  void RunOneByOne(std::size_t max_calls, const std::function<void()>& call) {
+    start_ = NowUs();
+    end_ = start_ + static_cast<std::int64_t>(options_.seconds) * kSecond;
+    for (; sent_ < max_calls && NowUs() < end_; ++sent_) {
+      const std::int64_t begun = NowUs();
+      call();
+      latencies_.push_back(NowUs() - begun);
+    }
   }
 
   const Client& WatchAllAfter(std::uint64_t revision) {
@@ -401,6 +439,12 @@ int main(int argc, char** argv) {
     load.RunObjects();
   } else if (options->workload == Workload::kList) {
     load.RunLists();
+  } else if (options->workload == Workload::kRanges) {
+    load.RunRanges();
+  } else if (options->workload == Workload::kKeepAlive) {
+    load.RunKeepAlives();
+  } else if (options->workload == Workload::kHash) {
+    load.RunHashes();
   } else {
     load.RunClosedLoop();
   }

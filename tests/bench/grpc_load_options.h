@@ -29,6 +29,9 @@ inline constexpr std::string_view kUsage =
     "objects  creates keys, updates them and deletes them later, at --puts-per-second, beside a "
     "watch\n"
     "list     reads all keys in pages of 500, as of --revisions ago\n"
+    "ranges   reads each group of ten keys once, by their prefix, in scattered order\n"
+    "keep-alive renews one lease\n"
+    "hash     calls HashKV\n"
     "catch-up watches all keys from --revisions ago until the present, repeatedly";
 
 enum class Workload : std::uint8_t {
@@ -40,6 +43,9 @@ enum class Workload : std::uint8_t {
   kCount,
   kObjects,
   kList,
+  kRanges,
+  kKeepAlive,
+  kHash,
   kCatchUp
 };
 
@@ -107,6 +113,9 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
       {"count", {Workload::kCount, 100}},
       {"objects", {Workload::kObjects, 0}},
       {"list", {Workload::kList, 100}},
+      {"ranges", {Workload::kRanges, 100}},
+      {"keep-alive", {Workload::kKeepAlive, 0}},
+      {"hash", {Workload::kHash, 0}},
       {"catch-up", {Workload::kCatchUp, 0}}};
   if (arguments.empty() || !workloads.contains(arguments[0])) return std::nullopt;
   LoadOptions options;

@@ -28,6 +28,7 @@ KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, OVER_GRP
 SHAPES = {'small': clusters.Shape(), 'large': clusters.Shape(scales_memory=True),
           UNCACHED: clusters.Shape(scale=0.1, scales_memory=True),
           peers_loads.LONG_VALUES: clusters.Shape(value_bytes=4096, scales_memory=True),
+          peers_loads.HUGE_VALUES: clusters.Shape(value_bytes=16384),
           peers_loads.MANY_HISTORIES: clusters.Shape(value_bytes=4096, histories=4, scales_memory=True)}
 LARGE_KEYS = 3_000_000
 DEFAULTS = {'loads': 'published', 'systems': 'all', 'scale': 1.0, 'keys': 0, 'small_keys': clusters.KEYS, 'rounds': 3, 'seconds': 8,

@@ -13,6 +13,7 @@ RELEASE_OF = {QUORATE: RELEASED, OVER_GRPC: RELEASED_OVER_GRPC}
 WITH_RETENTION = (OVER_GRPC, RELEASED_OVER_GRPC)
 # The data sets besides 'small' and 'large'.
 LONG_VALUES = '4KiB'  # the keys of the small set
+HUGE_VALUES = '16KiB'
 MANY_HISTORIES = '4KiB, 4 histories'
 UNCACHED = 'uncached'  # a tenth of the large set, with a tenth of Quorate's memory
 
@@ -77,6 +78,14 @@ def on_one_key(workloads: list[str], route: str, target: float) -> list[Load]:
 def over_grpc(name: str, workload: str, *flags: tuple[str, int]) -> list[Load]:
     return [Load(name, name, workload, (ETCD,), system=OVER_GRPC, flags=(('--random-percent', 0), *flags), baseline=(name, ETCD),
                  filled=WITH_RETENTION if workload in ('set', 'cas') else ())]
+
+
+def beside_redis(workload: str, data: str = 'small', clients: int = 50) -> list[Load]:
+    return [Load(workload, workload, workload, (REDIS,), data, clients=clients, baseline=(workload, REDIS))]
+
+
+def one_by_one(workload: str, sustained: float = 0) -> list[Load]:
+    return [dataclasses.replace(over_grpc(workload, workload)[0], clients=1, sustained=sustained)]
 
 
 def on_history(data: str) -> list[Load]:
@@ -157,6 +166,9 @@ SUITES = {
     'grpc': [over_grpc('put', 'set'), over_grpc('compare-and-put', 'cas'), over_grpc('linearizable get', 'get'),
              over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
              over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
+    'commands': [*(beside_redis(workload, HUGE_VALUES, 1) for workload in ('keys', 'scan', 'randomkey')),
+                 *(beside_redis(workload, HUGE_VALUES) for workload in ('get', 'expire')), *map(beside_redis, ('getex', 'script')),
+                 one_by_one('ranges', sustained=0.25), one_by_one('keep-alive'), one_by_one('hash')],
     'history': [on_history(data) for data in ('small', LONG_VALUES, MANY_HISTORIES)],
 }
 

@@ -14,7 +14,7 @@ MAX_SETTLE_SECONDS = 60
 MAX_WARM_UP_ROUNDS = 8
 WARM_UP_SECONDS = 3
 STEADY_GROWTH = 1.05  # a rate that rises by less in a round counts as steady
-READING_WORKLOADS = ('get', 'catch-up', 'list', 'past', 'count')
+READING_WORKLOADS = (*clusters.READS, 'catch-up', 'list', 'past', 'count', 'ranges', 'hash')
 
 
 def cpu_seconds(group: list[clusters.Cluster]) -> float:

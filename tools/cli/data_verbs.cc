@@ -103,8 +103,9 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   args.End();
   if (!IsBenchWorkload(settings.what))
     throw Usage(
-        "bench: expected set, get, preload, ycsb-a, ycsb-b, incr, append, getex, set-xx, multi or "
-        "script");
+        "bench: expected set, get, preload, ycsb-a, ycsb-b, incr, append, getex, expire, keys, "
+        "scan, "
+        "randomkey, set-xx, multi or script");
   if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.data.keys < 1)
     throw Usage("bench: --clients, --depth, --seconds and --keys must be at least 1");
   if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: must be at most ", kMostRate));

@@ -222,8 +222,9 @@ constexpr HelpTopic kTopics[] = {
      "import etcd --from 10.0.0.9:2379 --ns etcd --at 10.0.0.5:7001 --follow"},
     {"bench", "[set|get|incr|…]", "measure throughput and latency",
      "Further workloads: ycsb-a (50% GET, 50% SET), ycsb-b (95% GET), append, getex, set-xx,\n"
-     "multi (INCR and EXPIRE in one transaction), and script (a rate limiter in Lua).\n"
-     "preload writes each key of set, get, getex, set-xx and ycsb once, however long that takes.\n"
+     "expire, keys, scan, randomkey, multi (INCR and EXPIRE in one transaction), and script (a\n"
+     "rate limiter in Lua). preload writes each key of set and get once, however long that takes;\n"
+     "all workloads except incr, append, multi and script use those keys.\n"
      "Connections are spread evenly over the nodes of --at.\n"
      "  --clients 64    number of connections\n"
      "  --depth 1       pipeline depth: commands in flight per connection\n"

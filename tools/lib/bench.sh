@@ -12,9 +12,11 @@ run_cluster_bench() {
   shift
   configure_optimized
   [ "$bench" != peers ] || need_packages try peers plot sockets
-  [ "$bench" != hashes ] || need_packages try peers
   case $bench in
-    grpc | history | kubernetes | peers)
+    commands | hashes) need_packages try peers ;;
+  esac
+  case $bench in
+    commands | grpc | history | kubernetes | peers)
       build_quietly build-package tests/bench/grpc_load
       case " $*" in
         *' --etcd'*) ;;
@@ -44,7 +46,7 @@ run_cluster_bench() {
   done
   printf '\n== %s\n' "$bench"
   case $bench in
-    contention | grpc | history | kubernetes | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
+    commands | contention | grpc | history | kubernetes | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
   esac
   python3 "$root/tests/bench/${bench}_bench.py" "$@"
 }
@@ -65,7 +67,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc hashes history kubernetes peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
+  of_clusters=' commands contention failover grpc hashes history kubernetes peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
