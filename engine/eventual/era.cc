@@ -260,6 +260,8 @@ void Era::OnTimer(EraContext& context) {
 // ---- the stores ------------------------------------------------------------------------------------------------
 
 void Era::OnPrepared(EraContext& context, Stamp stamp, Payload writes, Payload reply) {
+  // Peers take the report of a configuration in which this node does not vote for the end of its writes.
+  INVARIANT(core_.members_epoch != context.members_epoch || Contains(context.voters, core_.self));
   const WriterId own = core_.logs.own();
   writes_.OnPrepared(stamp, Next(core_.logs.own_log().last().seq), std::move(reply));
   const OriginEntry entry{stamp, std::move(writes)};

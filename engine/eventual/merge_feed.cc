@@ -102,6 +102,9 @@ void MergeFeed::MergeRead(EraContext& context, const LogSet& logs, const LocalSt
 void MergeFeed::Merge(EraContext& context, const LogSet& logs, OriginAt first,
                       std::span<const OriginEntry> entries) {
   const OriginLog& log = logs.at(first.origin);
+  // One merge of a log is in flight at a time, and none leaves a gap.
+  INVARIANT(handed_out_[first.origin] <= log.merged() && !redoing_.contains(first.origin));
+  INVARIANT(first.seq <= Next(log.merged()));
   OriginSeq last(first.seq.value() + entries.size() - 1);
   if (first.seq <= log.merged()) {
     SOMETIMES(true, "era.merged_again");

@@ -81,6 +81,8 @@ EraRefusal OwnWrites::CheckAdmission(const EraContext& context, EraCore& core,
 }
 
 void OwnWrites::Enqueue(EraContext& context, EraCore& core, EraWrite write) {
+  REQUIRE(core.state.MayServe() && !core.fence.is_fenced());
+  REQUIRE(write.copies >= kQuorumOfCopies || write.copies.value() <= context.voters.size());
   if (write.refresh_floor) {
     write.refresh_floor = VersionVector(core.logs.have().sealed());
     for (const auto& [origin, log] : core.logs.all())

@@ -253,6 +253,12 @@ void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, Late
   const OriginLog& log = context.late.logs().at(window.id).log;
   REQUIRE(page.end.seq <= log.durable());
   INVARIANT(cursor.branch == NodeId() || cursor.branch == context.self());
+  INVARIANT(context.late.logs().at(window.id).is_checked);
+  // A shared cursor moves only while its era is open, and past lost entries only if no other node can hold them.
+  const bool is_shared = cursor.branch == NodeId();
+  const bool is_open = raft.late().IsOpen(window.id.era);
+  INVARIANT(IsFallbackLog(raft, window.id) ? is_shared == is_open
+                                           : !is_shared || (is_open && page.lost == 0));
   SOMETIMES(page.lost > 0, "late.gap_skipped");
   SOMETIMES(true, "late.page_sent");
   std::size_t writes = 1;
@@ -292,7 +298,8 @@ void LateDrain::Settle(ReplicaContext& context, Raft& raft, Drain& drain, const 
 
 // A refusal is treated like a lost message.
 void LateDrain::Propose(ReplicaContext& context, Raft& raft, Payload payload) {
-  REQUIRE(raft.leader() != NodeId());
+  REQUIRE(raft.leader() != NodeId() && !raft.needs_state() && !context.is_removed);
+  REQUIRE(raft.leads() || context.step.peers.SessionOf(raft.leader()) != LinkSession());
   const RequestId id = last_request_ = Next(last_request_);
   if (raft.leads()) {
     raft.Propose(context.step, EntryKind::kLate, std::move(payload),

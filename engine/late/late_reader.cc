@@ -17,6 +17,7 @@ bool LatePage::Continues(OriginPlace place) const { return EndOfEntries(place, e
 
 void LateReader::Read(StepContext& step, const LateLogId& id, const OriginLog& log,
                       OriginSeq after) {
+  REQUIRE(!is_reading());
   REQUIRE(log.dropped().seq <= after && after < log.last().seq);
   after_ = after;
   end_ = log.last();

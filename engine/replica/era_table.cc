@@ -64,12 +64,15 @@ bool EraTable::HasFork() const {
 
 EraSlot& EraTable::Add(const ReplicaView& view, EraKey key, const Configuration& configuration,
                        const std::vector<RecoveredOrigin>& found, bool based) {
+  const Raft& raft = view.groups.at(key.first);
+  REQUIRE(!slots_.contains(key));
+  REQUIRE(!based ||
+          (raft.mode().mode == Mode::kEventual && raft.state_fault() != StateFault::kLost));
   const WriterId own = own_.value_or(WriterId());
   EraSlot slot{.group = key.first, .era = Era(view.self(), own, key.second, found, Stamp(), based)};
   SetEraVoters(slot, view.catalogue, configuration);
   slot.members = configuration.Members();
-  for (const NodeId node : view.groups.at(slot.group).configuration().Members())
-    Insert(slot.members, node);
+  for (const NodeId node : raft.configuration().Members()) Insert(slot.members, node);
   return slots_.emplace(key, std::move(slot)).first->second;
 }
 
@@ -128,6 +131,8 @@ void EraTable::Touch(EraKey key) {
 }
 
 void EraTable::Finish(ReplicaContext& context, EraSlot& slot) {
+  for (const PeerReport& peer : slot.era.reports().peers())
+    INVARIANT(peer.is_up == (context.step.peers.SessionOf(peer.node) != LinkSession()));
   Run(context, slot, [](Era& era, EraContext& in) { era.Finish(in); });
   wakeup_ = std::min(wakeup_, slot.era.NextWakeup());
 }

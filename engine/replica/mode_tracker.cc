@@ -107,6 +107,7 @@ void ModeTracker::OnInstalled(ReplicaContext& context, const RaftEvents::Install
 void ModeTracker::BeginEra(ReplicaContext& context, GroupId group, const VersionVector& merged) {
   const Raft& raft = context.groups.at(group);
   const ModeState& mode = raft.mode();
+  REQUIRE(mode.mode == Mode::kEventual);
   const Index at = std::max(raft.applied(), raft.log().start().entry.index);
   const Configuration configuration = raft.ConfigurationAt(at).configuration;
   const EraKey key(group, mode.era);

@@ -123,6 +123,7 @@ NodeSet TooSlowToDrain(const ReplicaView& view, Now now, const Raft& raft, const
 // The next step of a switch to strong, and the members that block it.
 SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era,
                           Duration own_sync_time) {
+  REQUIRE(era.state().is_ready());
   const Options& options = view.options;
   const ModeState& mode = raft.mode();
   const SwitchProgress progress(era.core(), era.writes());
