@@ -526,7 +526,7 @@ constexpr CheckRow kCheckRows[] = {
      "a leader logged a change whose preconditions did not hold"},
     {Check::kRestartRules, "STEP-4",
      "a node acts in a mode only once a restart would return to it, and compacts only eventual "
-     "entries that a flush has covered",
+     "entries that a flush has covered. After a start it waits before it trusts its disk",
      "a node acted on a mode, or compacted entries, before that was durable"},
     {Check::kCollectionRules, "STEP-5",
      "a collection or a release names every entry that it depends on, refreshes included, and is "
@@ -558,6 +558,11 @@ constexpr CheckRow kCheckRows[] = {
      "a node settles a debt only once it holds no entry of that era and no restart can return it "
      "there; a member's debts are not cancelled; an eventual era has no fallback",
      "a debt of late writes ended too early"},
+    {Check::kWorkRules, "STEP-11",
+     "a node sends other nodes' eventual entries only when they are pulled, repeats its own and "
+     "its quorum rounds only on request or after a timeout, logs no release without an effect, and "
+     "has one flush in flight",
+     "a node did work without a cause"},
 
     // ## Liveness
     {Check::kLeaderInTime, "LIVE-1",
@@ -618,7 +623,8 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kReadyNodeServes, "READY-1",
      "a node does not report that it is ready while it is cut off from the quorum that it needs, "
      "lacks a usable state or what was committed before its boot, or refuses eventual writes "
-     "because of its timestamps. A node that reports fallback may be ready",
+     "because of its timestamps. One that keeps refusing all reads or writes fails its probe or "
+     "raises an alarm. A node that reports fallback may be ready",
      "a node reported that it is ready although it cannot serve"},
     {Check::kServingNodeIsReady, "READY-2",
      "a node that serves an eventual namespace without a quorum reports that it is ready for "

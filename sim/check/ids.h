@@ -179,6 +179,7 @@ enum class Check : std::uint8_t {
   kRepairRules,
   kRefusalRules,
   kDrainRules,
+  kWorkRules,
   kDigestOfContent,
   kLogMakesState,
   kNothingLeft,

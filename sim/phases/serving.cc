@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/health/route.h"
+#include "sim/check/steps/step_checks.h"
 
 namespace quorate::sim {
 namespace {
@@ -17,6 +18,16 @@ bool ReportsReady(const Machine& machine, GroupId group) {
 
 const char* EventualProblemOf(const Machine& machine, GroupId group) {
   return machine.host()->health().WhyNotReadyForEventual(*machine.replica(), group, machine.now());
+}
+
+// By the probe that the namespace's clients use, or by any alarm.
+bool ShowsTrouble(const Machine& machine, const Raft& raft) {
+  const bool is_ready = raft.mode().mode == Mode::kStrong
+                            ? ReportsReady(machine, raft.group())
+                            : EventualProblemOf(machine, raft.group()) == nullptr;
+  return !is_ready ||
+         std::ranges::any_of(machine.host()->health().Alarms(*machine.replica(), machine.now()),
+                             &Alarm::is_active);
 }
 
 Duration LeadOfStamp(const Machine& machine, Stamp stamp) {
@@ -64,6 +75,7 @@ void ServingMonitor::OnLook(const Soundness& sound) {
       LookAtQuorum(*machine, *raft, seen);
       LookAtTimestamps(*machine, group);
       LookAtRestarts(*machine, group);
+      LookAtRefusals(*machine, *raft, seen);
       LookAtSpace(*machine, *raft, seen);
     }
   }
@@ -216,6 +228,34 @@ void ServingMonitor::LookAtRestarts(const Machine& machine, GroupId group) {
                             "no log to write to in group ", group.value());
       });
   ExpectAlarm(machine, "too_many_restarts");
+}
+
+// Whatever the cause is, an operator must be able to see it.
+void ServingMonitor::LookAtRefusals(const Machine& machine, const Raft& raft, Seen& seen) {
+  const MonoTime sound_since = seen.sound_since.value_or(machine.now().mono);
+  seen.sound_since = sound_since;
+  RefusalStreaks refusals;
+  shared_.Watch(
+      [&](Invariants& watch) { refusals = watch.steps().RefusalsOf(machine.id(), raft.group()); });
+  const Duration bound = HealthMonitor::AlarmAfter(machine.replica()->options()) + Seconds(1);
+  for (std::size_t writes = 0; writes < 2; ++writes) {
+    const RefusalStreak& streak = refusals.streaks().at(writes);
+    const Duration length = streak.last - streak.first;
+    bool& is_reported = seen.has_reported_refusals.at(writes);
+    if (length < bound / 2) {
+      is_reported = false;
+      continue;
+    }
+    is_reported = is_reported || ShowsTrouble(machine, raft);
+    // Its disk or process may have been at fault until a moment ago, and it may serve again by now.
+    const bool has_lasted = length >= bound && streak.last - sound_since >= bound;
+    shared_.verdicts.Expect(Check::kReadyNodeServes, is_reported || !has_lasted, [&] {
+      return absl::StrCat(NodeName(machine.id()), " is ready and raises no alarm, although it has ",
+                          "refused all ", streak.refusals, writes == 1 ? " writes" : " reads",
+                          " of group ", raft.group().value(), " for ", length.ns, " ns, lastly as ",
+                          NameOf(streak.reason));
+    });
+  }
 }
 
 void ServingMonitor::LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen) {

@@ -3,6 +3,7 @@
 // Model: the truth is in the network's cuts and the other nodes' logs, which the node itself cannot see.
 // Reported ids: READY-1, READY-2, RES-5, ALARM-1. Units: virtual nanoseconds.
 #pragma once
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -29,6 +30,9 @@ class ServingMonitor {
     std::int64_t heard_ns =
         0;  // the sum of the times at which it last heard the nodes beyond the cut
     Stamp clock;
+    std::optional<MonoTime> sound_since;
+    // Whether it has failed its probe or raised an alarm during the current streak of refused reads, or of writes.
+    std::array<bool, 2> has_reported_refusals = {};
   };
   struct Committed {
     Term term;
@@ -42,6 +46,7 @@ class ServingMonitor {
   void LookAtDamage(const Machine& machine, const Raft& raft);
   void LookAtTimestamps(const Machine& machine, GroupId group);
   void LookAtRestarts(const Machine& machine, GroupId group);
+  void LookAtRefusals(const Machine& machine, const Raft& raft, Seen& seen);
   void LookAtSpace(const Machine& machine, const Raft& raft, Seen& seen);
   void ExpectAlarm(const Machine& machine, const char* name);
   std::int64_t TrueFor(std::optional<std::int64_t>& since, bool holds) const;

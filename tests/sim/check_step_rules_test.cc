@@ -189,6 +189,22 @@ TEST(StepRules, TheDebtsOfAMemberAreNotCancelled) {
   EXPECT_EQ(c.PretendToSend(Proposing(CancelDebts{NodeId(3)})), "STEP-10");
 }
 
+TEST(StepRules, AnotherNodesEntriesAreSentOnceForEachPull) {
+  Checked c(InMode(Mode::kEventual));
+  const EraGossip entries{0, EraEntries{kPeersOrigin, {}, {{Stamp(1), {}}}}};
+  EXPECT_EQ(Checked(InMode(Mode::kEventual)).PretendToSend(entries), "STEP-11");
+  EXPECT_EQ(c.Pretend(c.FromPeer(EraGossip{0, EraPull{}}), {}), "");
+  EXPECT_EQ(c.PretendToSend(entries), "");
+  EXPECT_EQ(c.PretendToSend(entries), "STEP-11");
+}
+
+TEST(StepRules, ARoundIsNotRepeatedAtOnce) {
+  Checked c(InMode(Mode::kEventual));
+  for (int i = 0; i < 4; ++i) EXPECT_EQ(c.PretendToSend(EraGossip{0, EraAsk{1}}), "");
+  EXPECT_EQ(c.PretendToSend(EraGossip{0, EraAsk{2}}), "");
+  EXPECT_EQ(c.PretendToSend(EraGossip{0, EraAsk{2}}), "STEP-11");
+}
+
 TEST(StepRules, NoLogMayFork) {
   Checked c(InMode(Mode::kEventual));
   c.Step(c.EntryFromPeer());

@@ -44,6 +44,13 @@ void CheckEventualWrites(const GroupStep& step) {
                     "makes a promise while it is fenced or has no cluster time");
       kEventualRule(step, is_voter() && era.state().MayServe(),
                     "makes a promise although it may not write");
+      const auto is_reachable = [&](const PeerReport& peer) {
+        return step.replica.IsLinkedWith(peer.node);
+      };
+      kEventualRule(step,
+                    step.replica.space() != Space::kLow &&
+                        std::ranges::all_of(era.reports().peers(), is_reachable),
+                    "makes a promise on a full disk, or one that no collection can use");
     }
   });
   step.SentInEra<EraHave>([&](const Send&, const EraHave& report) {

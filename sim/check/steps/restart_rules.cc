@@ -13,10 +13,23 @@ void RestartRules::OnFlushStarted(const Raft& raft, const Era* era) {
 }
 
 void RestartRules::OnStep(const GroupStep& step) {
+  CheckWait(step);
   if (step.raft.group() == kSystemGroup) return;
   CheckModeIsRecorded(step);
   CheckReplay(step);
   CheckCompaction(step);
+}
+
+// The disk may be an old copy, which only a peer can reveal. The fault budget counts on this wait.
+void RestartRules::CheckWait(const GroupStep& step) {
+  if (!step.traffic.received.empty() || !step.traffic.heartbeats.empty()) must_wait_ = false;
+  if (!must_wait_ || !step.raft.recovery().is_trusted()) return;
+  must_wait_ = false;
+  kRestartRule(step,
+               step.now.mono - step.replica.clock().started_at() >= step.options().start_wait ||
+                   step.replica.catalogue().version() < kClusterVersion8 ||
+                   !step.raft.configuration().HasVoterBesides(step.raft.self()),
+               "trusts its disk before its wait after the start is over");
 }
 
 void RestartRules::CheckModeIsRecorded(const GroupStep& step) {

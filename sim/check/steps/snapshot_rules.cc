@@ -94,6 +94,7 @@ void SnapshotRules::OnStep(const GroupStep& step) {
   if (step.installs_state()) CheckInstall(step);
   CheckChunks(step);
   CheckConfirmation(step);
+  CheckStrongConfirmation(step);
 }
 
 void SnapshotRules::CheckChunks(const GroupStep& step) {
@@ -145,6 +146,28 @@ void SnapshotRules::CheckConfirmation(const GroupStep& step) {
   });
   if (confirms && step.before.configuration_index == raft.configuration_index())
     kSnapshotRule(step, is_proven, "trusts a received state without a majority of witnesses");
+}
+
+void SnapshotRules::CheckStrongConfirmation(const GroupStep& step) {
+  const Raft& raft = step.raft;
+  if (step.installs_state() || step.before.witness == NodeId()) return strong_reporters_.clear();
+  step.Received<DigestReport>([&](const DigestReport& report) {
+    auto& [peers, witnesses] = strong_reporters_[{report.index, report.digest.value}];
+    Insert(peers, step.traffic.from);
+    Insert(witnesses, report.witness);
+    Insert(witnesses, step.before.witness);
+  });
+  if (raft.rows_of() != NodeId() || raft.mode().mode != Mode::kStrong ||
+      step.before.standing.mode != Mode::kStrong ||
+      step.before.configuration_index != raft.configuration_index())
+    return;
+  const std::size_t voters = raft.configuration().incoming.size();
+  const auto proves = [voters](const auto& one) {
+    const auto& [peers, witnesses] = one.second;
+    return 2 * witnesses.size() > voters || peers.size() + 1 >= voters;
+  };
+  kSnapshotRule(step, voters == 1 || std::ranges::any_of(strong_reporters_, proves),
+                "trusts a received strong state without a majority of witnesses");
 }
 
 void SnapshotRules::CheckInstall(const GroupStep& step) const {

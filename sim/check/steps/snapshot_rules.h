@@ -20,10 +20,13 @@ class SnapshotRules {
 
   void CheckChunks(const GroupStep& step);
   void CheckConfirmation(const GroupStep& step);
+  void CheckStrongConfirmation(const GroupStep& step);
   void CheckInstall(const GroupStep& step) const;
 
   // The peers that have reported each digest of an eventual state, and their witnesses.
   std::map<std::uint64_t, std::pair<NodeSet, NodeSet>> reporters_;
+  // The same for a strong state, since it was installed.
+  std::map<std::pair<Index, std::uint64_t>, std::pair<NodeSet, NodeSet>> strong_reporters_;
   std::optional<Download> download_;
   std::set<std::pair<std::uint64_t, std::uint64_t>> chunks_;  // of `download_`: number and digest
   NodeId witness_;                                            // that its chunks name

@@ -12,6 +12,7 @@
 #include "sim/check/steps/restart_rules.h"
 #include "sim/check/steps/seal_rules.h"
 #include "sim/check/steps/snapshot_rules.h"
+#include "sim/check/steps/work_rules.h"
 
 namespace quorate::sim {
 namespace {
@@ -29,6 +30,8 @@ struct ReplicaRules {
   EventualRules eventual = {};
   DrainRules drain = {};
   RepairRules repairs = {};
+  WorkRules work = {};
+  RefusalStreaks refusals = {};
 };
 
 ReplicaBefore SummaryOf(const Raft& raft) {
@@ -69,6 +72,7 @@ struct StepSplitter {
   std::map<GroupId, ReplicaRules> replicas = {};
   std::map<RequestId, OpenRequest> requests = {};
   std::vector<std::pair<GroupId, ReplicaRules*>> in_step = {};
+  NodeWorkRules work = {};
   // The last request that has outlasted a Wakeup after its deadline.
   RequestId overdue = {};
   OverdueTimer overdue_timer = {};
@@ -111,7 +115,10 @@ void StepSplitter::AddInput(const Replica& replica, const Input& input, MonoTime
     }
   } else if (const auto* const link = std::get_if<LinkUp>(&input)) {
     if (link->session != replica.peers().SessionOf(link->peer)) return;
-    for (auto& [group, rules] : replicas) rules.eventual.OnLinkUp(link->peer);
+    for (auto& [group, rules] : replicas) {
+      rules.eventual.OnLinkUp(link->peer);
+      rules.work.OnLinkUp(link->peer);
+    }
   } else if (const GroupId group = GroupNamedBy(input); group != kEveryGroup) {
     TrafficOf(group);
   }
@@ -202,6 +209,13 @@ void StepChecks::OnBoot(const Recovered& recovered) {
   }
 }
 
+RefusalStreaks StepChecks::RefusalsOf(NodeId node, GroupId group) const {
+  const auto process = state_->processes.find(node);
+  if (process == state_->processes.end()) return {};
+  const auto rules = process->second.replicas.find(group);
+  return rules == process->second.replicas.end() ? RefusalStreaks() : rules->second.refusals;
+}
+
 void StepChecks::OnStep(const Replica& replica, const Input& input, const Effects& effects,
                         Now now) {
   StepSplitter& process = state_->processes.at(replica.self());
@@ -233,8 +247,11 @@ void StepChecks::OnStep(const Replica& replica, const Input& input, const Effect
     CheckSealRules(step);
     rules->drain.OnStep(step);
     rules->repairs.OnStep(step);
+    rules->work.OnStep(step);
+    rules->refusals.OnStep(step);
     CheckRefusals(step);
   }
+  process.work.OnStep(process.RulesOf(kSystemGroup).reporter, input, effects);
   FinishSplitStep(process, replica, effects);
   if (process.requests.empty() || !std::holds_alternative<Wakeup>(input)) return;
   CheckDeadline(process, replica, now.mono);

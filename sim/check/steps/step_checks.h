@@ -2,13 +2,14 @@
 //
 // Model: a step is split by group (group_step.h). Each subject has a small class that remembers what one replica has received and
 //   emitted in its current boot. The rules also read the replica's public state, so they add to the checks of ghost state and replace none.
-// Reported ids: STEP-1 to STEP-10. Cost: O(the step's input and effects).
+// Reported ids: STEP-1 to STEP-11. Cost: O(the step's input and effects).
 #pragma once
 #include <memory>
 
 #include "engine/effect.h"
 #include "engine/input.h"
 #include "engine/record.h"
+#include "sim/check/steps/refusal_streaks.h"
 
 namespace quorate {
 class Replica;
@@ -27,6 +28,8 @@ class StepChecks {
   void OnBoot(const Recovered& recovered);
   // The replica's start counts as a `Wakeup`. Requires: it has not stopped.
   void OnStep(const Replica& replica, const Input& input, const Effects& effects, Now now);
+  // In the node's current boot.
+  RefusalStreaks RefusalsOf(NodeId node, GroupId group) const;
 
  private:
   struct State;
