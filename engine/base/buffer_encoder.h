@@ -2,6 +2,7 @@
 //
 // Model: `Encoder` checks its string's capacity for each byte, which is most of the cost of a small row or result.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -44,11 +45,12 @@ class BufferEncoder {
 template <class Write>
 void AppendEncoded(std::string& out, std::size_t max_bytes, const Write& write) {
   const std::size_t begin = out.size();
-  out.append(max_bytes, '\0');
-  const BufferEncoder encoder = write(BufferEncoder(out.data() + begin));
-  const auto end = static_cast<std::size_t>(encoder.end() - out.data());
-  INVARIANT(end <= out.size());
-  out.erase(end);
+  std::size_t end = 0;
+  out.resize_and_overwrite(begin + max_bytes, [&](char* data, std::size_t size) {
+    end = static_cast<std::size_t>(write(BufferEncoder(data + begin)).end() - data);
+    return std::min(end, size);
+  });
+  INVARIANT(end <= begin + max_bytes);
 }
 
 }  // namespace quorate
