@@ -5,6 +5,7 @@
 #include <atomic>
 #include <csetjmp>
 #include <csignal>
+#include <cstdint>
 #include <ctime>
 
 #include "absl/cleanup/cleanup.h"
@@ -13,20 +14,30 @@
 namespace quorate::script {
 namespace {
 
-constexpr Duration kGracePeriod = Milliseconds(10);
+constexpr Duration kTick = Milliseconds(10);
 
 struct WatchedWork {
   absl::FunctionRef<void()> warn;
+  std::atomic<std::int64_t> ticks_left;
   std::atomic<bool> is_warned = false;
   sigjmp_buf exit = {};
 };
 
 thread_local std::atomic<WatchedWork*> watched_work = nullptr;
 thread_local std::atomic<int> uninterruptible_sections = 0;
+thread_local timer_t thread_timer = {};
+thread_local std::atomic<bool> is_ticking = false;
 
-void OnTimerSignal(int /*signal*/) {
+void SetTicking(bool ticks) {
+  if (is_ticking.exchange(ticks) == ticks) return;
+  const itimerspec times{.it_interval = {0, kTick.ns}, .it_value = {0, ticks ? kTick.ns : 0}};
+  timer_settime(thread_timer, 0, &times, nullptr);
+}
+
+void OnTimerSignal(int /*signal*/, siginfo_t* info, void* /*context*/) {
   WatchedWork* const work = watched_work;
-  if (work == nullptr) return;
+  if (work == nullptr) return SetTicking(false);
+  if ((work->ticks_left -= 1 + info->si_overrun) > 0) return;
   if (!work->is_warned.exchange(true)) return work->warn();
   if (uninterruptible_sections == 0) siglongjmp(work->exit, 1);
 }
@@ -43,8 +54,9 @@ class ThreadTimer {
  public:
   ThreadTimer() {
     struct sigaction action {};
-    action.sa_handler = OnTimerSignal;
-    action.sa_flags = SA_RESTART | SA_NODEFER;  // the jump does not restore the signal mask
+    action.sa_sigaction = OnTimerSignal;
+    action.sa_flags =
+        SA_SIGINFO | SA_RESTART | SA_NODEFER;  // the jump does not restore the signal mask
     sigaction(SIGVTALRM, &action, nullptr);
     sigset_t signals;
     sigemptyset(&signals);
@@ -54,23 +66,15 @@ class ThreadTimer {
     event.sigev_notify = SIGEV_THREAD_ID;
     event.sigev_signo = SIGVTALRM;
     event._sigev_un._tid = gettid();  // glibc 2.36 lacks the name sigev_notify_thread_id
-    const int status = timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer_);
+    const int status = timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &thread_timer);
     REQUIRE(status == 0);
   }
-  ~ThreadTimer() { timer_delete(timer_); }
+  ~ThreadTimer() {
+    SetTicking(false);
+    timer_delete(thread_timer);
+  }
   ThreadTimer(const ThreadTimer&) = delete;
   ThreadTimer& operator=(const ThreadTimer&) = delete;
-
-  // Fires after `delay`, and then once per grace period. A delay of 0 stops it.
-  void Set(Duration delay) const {
-    constexpr std::int64_t kSecondNs = Seconds(1).ns;
-    const itimerspec times{.it_interval = {0, kGracePeriod.ns},
-                           .it_value = {delay.ns / kSecondNs, delay.ns % kSecondNs}};
-    timer_settime(timer_, 0, &times, nullptr);
-  }
-
- private:
-  timer_t timer_{};
 };
 
 }  // namespace
@@ -79,14 +83,12 @@ void RunWithWatchdog(Duration limit, absl::FunctionRef<void()> work,
                      absl::FunctionRef<void()> warn) {
   REQUIRE(watched_work == nullptr);
   thread_local const ThreadTimer timer;
-  WatchedWork watched{warn};
-  const absl::Cleanup stop = [] {
-    watched_work = nullptr;
-    timer.Set({});
-  };
+  // The first tick may come at once.
+  WatchedWork watched{warn, 1 + (limit.ns + kTick.ns - 1) / kTick.ns};
+  const absl::Cleanup stop = [] { watched_work = nullptr; };
   if (sigsetjmp(watched.exit, 0) != 0) return;
   watched_work = &watched;
-  timer.Set(limit);
+  SetTicking(true);
   work();
   watched_work = nullptr;  // no jump once the destructors have begun
 }

@@ -2,8 +2,9 @@
 //
 // Why: Lua's hook runs only between instructions, and one instruction can take minutes. Examples are the rehash of a
 //   table whose numeric keys collide, and a garbage collection that scans a huge __mode string for each table.
-// Model: a timer on the thread's processor time sends it SIGVTALRM. The first signal only warns. A later one jumps out of
-//   the work with siglongjmp, unless an `Uninterruptible` exists.
+// Model: a timer on the thread's processor time sends it SIGVTALRM every 10 ms. The first signal after the limit only warns.
+//   A later one jumps out of the work with siglongjmp, unless an `Uninterruptible` exists. The timer runs until a signal finds no
+//   work, so that short works in a row need no system call.
 // Requires: outside an `Uninterruptible`, the work takes no lock, does not use malloc, has no object with a destructor on
 //   its stack, and changes only memory that the caller discards after a warning. Lua and its libraries meet this, as long
 //   as they allocate from a `Heap`.
@@ -14,7 +15,7 @@
 
 namespace quorate::script {
 
-// Runs `work`. After `limit`, calls `warn` from a signal handler, and abandons the work about 10 ms later.
+// Runs `work`. Up to 20 ms after `limit`, calls `warn` from a signal handler, and abandons the work about 10 ms later.
 void RunWithWatchdog(Duration limit, absl::FunctionRef<void()> work,
                      absl::FunctionRef<void()> warn);
 
