@@ -30,8 +30,16 @@ struct KeySpan {
   std::string to;
 };
 
-service::Execute ReadOfKeys(const Session& call, const KeySpan& range, std::uint64_t limit = 0) {
-  return {{RangeOfKeys(call.node().view, {range.from, range.to, limit})}};
+// `previous`: of the command's page before, if any. A state that includes it is new enough, so only the first page needs a quorum.
+service::Execute ReadOfKeys(const Session& call, const KeySpan& range, std::uint64_t limit,
+                            const service::Result* previous = nullptr) {
+  service::Execute read{{RangeOfKeys(call.node().view, {range.from, range.to, limit})}};
+  if (Token token;
+      previous != nullptr && Decode(service::TokenOf(previous->outcome).bytes(), token)) {
+    read.consistency = service::Consistency::kLocal;
+    read.at_least = std::move(token);
+  }
+  return read;
 }
 
 struct ScanWords {
@@ -105,33 +113,37 @@ struct KeysListing {
   std::size_t bytes = 0;
 };
 
-void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
-  call.SubmitStep(ReadOfKeys(call, listing->range), [&call, listing](const service::Result& result,
-                                                                     ValueWriter& out) {
-    if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
-    const ScanPage page = PageOf(listing->scan, api::OnlyResult(result));
-    for (const std::string_view key : page.keys)
-      listing->bytes += listing->keys.emplace_back(key).size();
-    const std::size_t max_bytes = kTxnReplyFactor * call.node().settings.engine.kv.max_txn_bytes;
-    if (listing->bytes + listing->keys.size() * kReplyBytesPerKey > max_bytes)
-      return out.Error(
-          absl::StrCat("TOOBIG the matching keys exceed ", max_bytes, " bytes; use SCAN"));
-    if (!page.next) return WriteKeys(listing->keys, out);
-    listing->range.from = *page.next;
-    ListNextPage(call, listing);
-  });
+void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing,
+                  const service::Result* previous = nullptr) {
+  call.SubmitStep(ReadOfKeys(call, listing->range, 0, previous),
+                  [&call, listing](const service::Result& result, ValueWriter& out) {
+                    if (const auto error = ResultError(call.node(), result))
+                      return out.Error(error->message());
+                    const ScanPage page = PageOf(listing->scan, api::OnlyResult(result));
+                    for (const std::string_view key : page.keys)
+                      listing->bytes += listing->keys.emplace_back(key).size();
+                    const std::size_t max_bytes =
+                        kTxnReplyFactor * call.node().settings.engine.kv.max_txn_bytes;
+                    if (listing->bytes + listing->keys.size() * kReplyBytesPerKey > max_bytes)
+                      return out.Error(absl::StrCat("TOOBIG the matching keys exceed ", max_bytes,
+                                                    " bytes; use SCAN"));
+                    if (!page.next) return WriteKeys(listing->keys, out);
+                    listing->range.from = *page.next;
+                    ListNextPage(call, listing, &result);
+                  });
   call.NoteStepBytes(listing->bytes + listing->keys.size() * sizeof(std::string));
 }
 
 // Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
-void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left) {
+void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left,
+               const service::Result* previous = nullptr) {
   call.SubmitStep(
-      ReadOfKeys(call, {std::move(from), ""}, kRowsOfSample),
+      ReadOfKeys(call, {std::move(from), ""}, kRowsOfSample, previous),
       [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
         if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
         const OpResult& page = api::OnlyResult(result);
         if (page.rows.empty() && !best)
-          return page.value ? SampleKey(call, *page.value, best, pages_left) : out.Null();
+          return page.value ? SampleKey(call, *page.value, best, pages_left, &result) : out.Null();
         const std::uint64_t random =
             Mix(static_cast<std::uint64_t>(call.node().now.mono.ns) + Mix(call.commands()) +
                 static_cast<std::uint64_t>(pages_left));
@@ -143,7 +155,7 @@ void SampleKey(Session& call, std::string from, std::optional<std::string> best,
         if (!next.empty())
           next.back() = static_cast<char>(static_cast<std::uint64_t>(next.back()) +
                                           (random >> 20) % kMaxStride);
-        SampleKey(call, std::move(next), key, pages_left - 1);
+        SampleKey(call, std::move(next), key, pages_left - 1, &result);
       });
 }
 
