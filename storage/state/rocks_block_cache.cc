@@ -22,6 +22,8 @@ namespace {
 constexpr int kCacheShardBits = 0;
 // Indexes and filters have the high priority, so that a scan does not evict them.
 constexpr double kHighPriorityShare = 0.9;
+// The other keys of an index leave out the prefix that they share with the one before.
+constexpr int kIndexRestartInterval = 8;
 
 }  // namespace
 
@@ -53,6 +55,9 @@ BlockCache::BlockCache(std::size_t data_bytes, std::size_t max_index_bytes)
 void BlockCache::Configure(rocksdb::BlockBasedTableOptions& options) const {
   options.block_cache = cache_;
   options.cache_index_and_filter_blocks = true;
+  // An index that has been evicted is read as a whole, so it is small and needs no decompression.
+  options.index_block_restart_interval = kIndexRestartInterval;
+  options.enable_index_compression = false;
 }
 
 std::shared_ptr<rocksdb::EventListener> BlockCache::Listener() {
