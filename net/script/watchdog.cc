@@ -37,7 +37,8 @@ void SetTicking(bool ticks) {
 void OnTimerSignal(int /*signal*/, siginfo_t* info, void* /*context*/) {
   WatchedWork* const work = watched_work;
   if (work == nullptr) return SetTicking(false);
-  if ((work->ticks_left -= 1 + info->si_overrun) > 0) return;
+  work->ticks_left -= 1 + info->si_overrun;
+  if (work->ticks_left > 0) return;
   if (!work->is_warned.exchange(true)) return work->warn();
   if (uninterruptible_sections == 0) siglongjmp(work->exit, 1);
 }
