@@ -152,9 +152,13 @@ TEST(StepRules, AMessageKeepsToItsLimitOfEntries) {
   Checked c(InMode(Mode::kEventual));
   EraEntries message{kPeersOrigin, {}, {}};
   message.entries.resize(c.node.replica().options().era.max_entries);
-  EXPECT_EQ(c.PretendToSend(EraGossip{0, message}), "");
+  const auto answer_pull = [&] {
+    EXPECT_EQ(c.Pretend(c.FromPeer(EraGossip{0, EraPull{}}), {}), "");
+    return c.PretendToSend(EraGossip{0, message});
+  };
+  EXPECT_EQ(answer_pull(), "");
   message.entries.emplace_back();
-  EXPECT_EQ(c.PretendToSend(EraGossip{0, message}), "STEP-6");
+  EXPECT_EQ(answer_pull(), "STEP-6");
 }
 
 Forward Proposing(const LateEntry& entry) {

@@ -84,10 +84,12 @@ TEST_F(MirroredLog, TheSpaceAheadIsFilledOnlyAtALowRateAndNoRecordIsLost) {
   EXPECT_FALSE(fills_after(1)) << "enough is left";
   EXPECT_FALSE(fills_after(100));
   EXPECT_FALSE(fills_after(0));
+  // A fill leaves 16 sectors to spare, which is the space of several writes. The rounds span more than one segment.
+  constexpr int kRounds = 1000;
   int fills = 0;
-  for (int round = 0; round < 200; ++round) fills += fills_after(5) ? 1 : 0;
-  EXPECT_GT(fills, 10);
-  EXPECT_LT(fills, 40);
+  for (int round = 0; round < kRounds; ++round) fills += fills_after(1) ? 1 : 0;
+  EXPECT_GT(fills, kRounds / 20);
+  EXPECT_LT(fills, kRounds / 5);
   Kill();
   Open();
   EXPECT_TRUE(kv_->damage().ok());
