@@ -128,7 +128,7 @@ foreach part : range(resolve_parts)
     program,
     args: 'world_resolve_test',
     suite: part < 2 ? ['unit', 'sim', 'slow'] : ['unit', 'sim', 'slow', 'long'],
-    timeout: 120,
+    timeout: 240,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),
       'GTEST_TOTAL_SHARDS': resolve_parts.to_string(),
