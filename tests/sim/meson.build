@@ -121,14 +121,14 @@ foreach name : sim_tests
 endforeach
 
 # Every scenario again and again: in parts that run beside each other.
-resolve_parts = 6
+resolve_parts = 12
 foreach part : range(resolve_parts)
   test(
     'world_resolve_test_@0@'.format(part),
     program,
     args: 'world_resolve_test',
-    suite: part < 2 ? ['unit', 'sim', 'slow'] : ['unit', 'sim', 'slow', 'long'],
-    timeout: 240,
+    suite: part % 6 < 2 ? ['unit', 'sim', 'slow'] : ['unit', 'sim', 'slow', 'long'],
+    timeout: 120,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),
       'GTEST_TOTAL_SHARDS': resolve_parts.to_string(),
