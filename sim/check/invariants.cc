@@ -148,7 +148,8 @@ void Invariants::OnDiskRestored(NodeId id, RestoreKind kind) {
   parts_->expiry.OnRestored(id);
 }
 
-void Invariants::OnOriginsRestored(NodeId id) {
+void Invariants::OnOriginsRestored(NodeId id, GroupId group) {
+  parts_->old_disks.OnStateRestored(id, group);
   parts_->eras.record.history.OnActedUnaware(id);
   parts_->standings.OnWiped(id);
   parts_->expiry.OnRestored(id);

@@ -71,8 +71,8 @@ class Invariants {
   void OnDiskCopied(NodeId node);
   // The stopped node's whole disk is that copy again. Its origin logs are told to `eras()`.
   void OnDiskRestored(NodeId node, RestoreKind kind = RestoreKind::kRollback);
-  // Only its eventual namespaces are old (sim/machine/old_origins.h).
-  void OnOriginsRestored(NodeId id);
+  // Only this eventual namespace is old (sim/machine/old_origins.h).
+  void OnOriginsRestored(NodeId id, GroupId group);
 
   // ---- hooks: borders ---------------------------------------------------------------------------------
   // This boot's writes up to `upto` are on stable storage (whether or not the engine knows already).

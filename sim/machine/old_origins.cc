@@ -67,7 +67,7 @@ bool RestoreOrigins(Shared& shared, const Identity& identity, const StoreImages&
       Mark(shared, "fallback.log_restored");
     shared.Watch([&](Invariants& watch) {
       ReportRestore(shared, node, group, then);
-      watch.OnOriginsRestored(node);
+      watch.OnOriginsRestored(node, group);
     });
     has_restored = true;
   }

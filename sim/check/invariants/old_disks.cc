@@ -65,6 +65,7 @@ void OldDiskCheck::OnRestored(NodeId node, RestoreKind kind) {
   SOMETIMES(state.disk.writes.size() > state.copy->writes.size(), "old_disk.of_earlier_boot");
   state.boots_since_restore = 0;
   state.is_copy = kind == RestoreKind::kFiles;
+  state.old_states.clear();
   state.disk = *state.copy;
   Insert(unnoticed_, node);
 }
@@ -163,7 +164,9 @@ bool OldDiskCheck::KnowsOfRestore(NodeId node) {
 }
 
 void OldDiskCheck::OnServing(const GhostReplica& replica, const GroupView& view) {
-  if (replica.forgotten.empty() || !KnowsOfRestore(replica.node.id)) return;
+  if (replica.forgotten.empty() || !KnowsOfRestore(replica.node.id) ||
+      nodes_[replica.node.id.value()].old_states.contains(replica.group))
+    return;
   const std::map<Term, Index>& newest = replica.forgotten.back().newest;
   const auto of_term = newest.find(view.applied.term);
   const bool is_new = view.applied.index != Index() &&

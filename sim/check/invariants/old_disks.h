@@ -7,6 +7,7 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "sim/check/frame_label.h"
@@ -30,6 +31,10 @@ class OldDiskCheck {
   void OnCopied(NodeId node);
   // Requires: a copy, and no process.
   void OnRestored(NodeId node, RestoreKind kind);
+  // Only the state of `group` is that of the copy again, which the node cannot notice.
+  void OnStateRestored(NodeId node, GroupId group) {
+    nodes_[node.value()].old_states.insert(group);
+  }
   // After the step's records.
   void OnStep(const ObservedStep& step);
   // Whether a node that was rolled back serves an eventual request or gets a link, before anything has told it. After `OnStep`.
@@ -57,7 +62,8 @@ class OldDiskCheck {
     std::optional<Disk> copy;
     Heard previous_lives;
     int boots_since_restore = 0;
-    bool is_copy = false;  // its last restore was one of files, which it notices by itself
+    bool is_copy = false;          // its last restore was one of files, which it notices by itself
+    std::set<GroupId> old_states;  // restored since then
     // Of the current boot:
     Heard heard;
     FrameLabel came;
