@@ -175,6 +175,13 @@ HOOK(int, rmdir, (Path path), FaultOf("remove", path) ? -1 : real(path))
 HOOK64(int, stat, (Path path, void* to), FaultOf("stat", path) ? -1 : real(path, to))
 HOOK64(int, lstat, (Path path, void* to), FaultOf("stat", path) ? -1 : real(path, to))
 HOOK64(int, fstat, (int fd, void* to), FaultOf("stat", fd) ? -1 : real(fd, to))
+// A C++ library that was built against glibc 2.32 or older calls these instead. `dlsym` does not find them in a newer one.
+extern "C" int OldStat(int layout, Path path, void* to) __asm__("__xstat");
+extern "C" int OldLstat(int layout, Path path, void* to) __asm__("__lxstat");
+extern "C" int OldFstat(int layout, int fd, void* to) __asm__("__fxstat");
+int OldStat(int /*layout*/, Path path, void* to) { return stat_hook(path, to); }
+int OldLstat(int /*layout*/, Path path, void* to) { return lstat_hook(path, to); }
+int OldFstat(int /*layout*/, int fd, void* to) { return fstat_hook(fd, to); }
 HOOK64(int, statvfs, (Path path, void* to), FaultOf("stat", path) ? -1 : real(path, to))
 HOOK(int, access, (Path path, int mode), FaultOf("stat", path) ? -1 : real(path, mode))
 HOOK(int, flock, (int fd, int how), FaultOf("lock", fd) ? -1 : real(fd, how))
