@@ -114,7 +114,9 @@ class FaultyCluster(Cluster):
             code = self.processes[node].wait()
             if not self.is_up:
                 return
-            self.exits.append((node, code, str(self.events(node)[-1:])))
+            # A node that stops still audits the operations that it leaves unfinished.
+            events = [event for event in self.events(node) if event['event'] != 'audit.operation']
+            self.exits.append((node, code, str(events[-1:])))
             if code in FINAL_CODES:
                 return
             time.sleep(RESTART_SECONDS)
