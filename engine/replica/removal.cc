@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "engine/late/late_logs.h"
+
 namespace quorate {
 
 bool Removal::IsFinal(const ReplicaContext& context, NodeId node) {

@@ -13,6 +13,7 @@
 #include "engine/map_port.h"
 #include "engine/options.h"
 #include "sim/check/eras/record.h"
+#include "sim/check/violation.h"
 
 namespace quorate::sim {
 

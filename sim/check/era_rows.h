@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "sim/check/eras/record.h"
+#include "sim/check/violation.h"
 
 namespace quorate::sim {
 
