@@ -6,7 +6,8 @@ are reported.
 
 A header is checked through a source that includes it, or alone if no selected source does. A file that passed is
 recorded in the user's cache directory, and is checked again only when it, a project header that it includes, the
-options or the version of clang-tidy changes.
+options or the version of clang-tidy changes. Then its whole batch is checked again: a source may compile only after another one,
+so batches of the changed files alone would make the result depend on the cache.
 """
 import concurrent.futures
 import hashlib
@@ -144,7 +145,7 @@ def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
     tidy = Tidy(root, {path for path in new if path.endswith('.h')})
     good = True
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        pending = batches([path for path in sources if not tidy.record_of(path).exists()])
+        pending = [batch for batch in batches(sources) if not all(tidy.record_of(path).exists() for path in batch)]
         for number, _ in enumerate(pool.map(tidy.try_batch, pending), 1):
             print(f'clang-tidy: batch {number} of {len(pending)}', flush=True)
         for findings in pool.map(tidy.findings, sources + [path for path in selected if path not in covered]):
