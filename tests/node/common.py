@@ -59,11 +59,11 @@ def memory_directory():
 
 
 def wait_until(holds, what, seconds=60):
-    """The limit is for what never comes."""
+    """Returns the first true result of `holds`. The limit is for what never comes."""
     until = time.monotonic() + seconds
     while time.monotonic() < until:
-        if holds():
-            return
+        if result := holds():
+            return result
         time.sleep(0.02)
     raise AssertionError(f'timed out waiting until {what}')
 

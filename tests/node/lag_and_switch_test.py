@@ -85,8 +85,7 @@ class ReportsTest(unittest.TestCase):
             self.wait_for_missing(node, range(5000, 5003))  # a restarted node adds an empty entry
             at_least = time.monotonic() - written - CLOCK_ERROR
             wait_until(lambda: self.info_lag(node) > 0, 'the node knows the lag')
-            wait_until(lambda: 'replicas' in self.namespace_info(), 'the wait after the start ends, and a leader reports')
-            replicas = self.namespace_info()['replicas']
+            replicas = wait_until(lambda: self.namespace_info().get('replicas'), 'the wait after the start ends, and a leader reports')
             for lag in (self.info_lag(node), replicas['convergence_lag_ms'] / 1000, replicas['members'][2]['lag_ms'] / 1000,
                         metrics(self.cluster, node)['namespace_convergence_lag_seconds{namespace="carts"}']):
                 self.assertGreater(lag, at_least)
