@@ -130,6 +130,7 @@ ReplicaContext Replica::ContextOf(StepContext& step) {
           writes_.durable(),
           removal_.is_removed(),
           late_,
+          modes_.eras(),
           boot_id_};
 }
 

@@ -10,6 +10,7 @@
 
 namespace quorate {
 
+class EraTable;
 class LateLogs;
 
 // For queries, which also run between steps.
@@ -43,6 +44,7 @@ struct ReplicaContext {
   const PersistSeq& durable;
   const bool& is_removed;  // this node, from the cluster
   LateLogs& late;
+  const EraTable& eras;
   BootId boot_id;
 
   NodeId self() const { return identity.node; }

@@ -6,6 +6,7 @@
 #include <set>
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
+#include "engine/replica/era_table.h"
 #include "engine/request/admission.h"
 
 namespace quorate {
@@ -60,10 +61,13 @@ bool IsTokenAhead(const ReplicaContext& context, const Raft& raft, const ClientR
   if (token.era != raft.mode().era) return token.era > raft.mode().era;
   if (raft.mode().mode != Mode::kEventual) return false;
   if (token.seen.seal() > raft.log().last().index) return true;
-  const auto& origins = context.catalogue.origins();
-  if (std::ranges::all_of(token.seen.origins(),
-                          [&](const OriginAt& at) { return origins.contains(at.origin.origin); }))
-    return false;
+  // The writes of a new member can arrive before the entries that add it, which a full disk holds up for long.
+  const EraSlot* const slot = context.eras.Current(context.groups, raft.group());
+  const auto is_known = [&](const OriginAt& at) {
+    return context.catalogue.origins().contains(at.origin.origin) ||
+           (slot != nullptr && slot->era.logs().have().Holds(at));
+  };
+  if (std::ranges::all_of(token.seen.origins(), is_known)) return false;
   // Only a catalogue that has followed the namespace's changes of members can tell.
   return context.catalogue.members_at() >= raft.configuration().ordered_at;
 }
