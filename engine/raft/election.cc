@@ -106,8 +106,10 @@ void Raft::OnVoteReply(StepContext& context, NodeId from, const VoteReply& reply
   if (reply.kind != VoteKind::kPreVote && reply.granted && reply.term != hard_.term) {
     return context.out.Drop(DropReason::kStaleTerm);
   }
-  if (!Contains(candidacy->granted, from)) {
+  // A repeated grant counts as the first would have at that time: the voter's wait may have ended.
+  if (reply.granted || !Contains(candidacy->granted, from)) {
     Insert(reply.granted ? candidacy->granted : candidacy->refused, from);
+    candidacy->untrusted.Forget(from);
     candidacy->untrusted.Note(from, Untrusted::FlagsOf(reply));
   }
   CountVotes(context);
