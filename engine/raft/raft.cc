@@ -376,7 +376,8 @@ Entry Raft::Barrier(const StepContext& context) const {
 
 void Raft::BecomeLeader(StepContext& context) {
   REQUIRE(role() == Role::kCandidate);
-  INVARIANT(hard_.vote == self_ && hard_write_ == PersistSeq());
+  // A recovery can end during the campaign, which writes the hard state once more.
+  INVARIANT(hard_.vote == self_ && (hard_state_durable() || recovery_.barrier() != Index()));
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);

@@ -141,6 +141,31 @@ TEST_F(OldDiskRecovery, ANamespaceThatTheCopyLacksStartsAsRecovering) {
   EXPECT_FALSE(IsRecovering(kC));
 }
 
+TEST_F(OldDiskRecovery, ACandidateWinsWhileItWritesThatItHasRecovered) {
+  const Cluster::Disk copy = cluster_.CopyDisk(kC);
+  ASSERT_TRUE(Put(kA));
+  Restore(kC, copy);
+  const auto exchange = [&] {
+    return cluster_.Deliver(0) || cluster_.Sync(kA) || cluster_.Sync(kB);
+  };
+  for (int steps = 0; steps < 1000 && RecoveryOf(kC).is_recovering(); ++steps) {
+    if (!exchange() && !cluster_.Sync(kC) && !cluster_.Work(kA)) cluster_.Pass(Milliseconds(10));
+  }
+  ASSERT_EQ(RecoveryOf(kC).stage(), Recovery::Stage::kApplying);
+  while (exchange() || cluster_.Sync(kC)) continue;
+
+  const LinkSession session = cluster_.host(kC)->replica().peers().SessionOf(kA);
+  const TimeoutNow order{cluster_.raft(kC).term()};
+  cluster_.Feed(kC, FrameReceived{kA, session, {{kDefaultNamespace, order}}});
+  while (cluster_.Sync(kC)) continue;
+  while (cluster_.Work(kC)) continue;
+  ASSERT_EQ(RecoveryOf(kC).stage(), Recovery::Stage::kConfirmed);
+  while (exchange()) continue;
+  EXPECT_TRUE(cluster_.raft(kC).leads());
+  EXPECT_FALSE(cluster_.raft(kC).hard_state_durable());
+  EXPECT_TRUE(Put(kC));
+}
+
 TEST_F(OldDiskRecovery, AMajorityOfOldDisksServesWithAllVotersAndRaisesTheAlarm) {
   const Cluster::Disk of_b = cluster_.CopyDisk(kB);
   const Cluster::Disk of_c = cluster_.CopyDisk(kC);
