@@ -21,6 +21,18 @@ bool WriteFinds(const LogSet& logs, const VersionVector& seen) {
   });
 }
 
+bool LacksEntries(const LogSet& logs) {
+  return std::ranges::any_of(logs.all(), [](const auto& one) { return one.second.lacks(); });
+}
+
+// All that this node may have reported, which a refresh must see. It stays empty while a log has skipped entries: reports
+// pass the floor on as a promise, and a crash may undo the skip.
+void SetRefreshFloor(const LogSet& logs, std::optional<VersionVector>& floor) {
+  if (floor != VersionVector() || LacksEntries(logs)) return;
+  floor = VersionVector(logs.have().sealed());
+  for (const auto& [origin, log] : logs.all()) floor->Raise(origin, log.durable());
+}
+
 // How much of the own log is durable on the replicas.
 class OwnLogCopies {
  public:
@@ -83,11 +95,6 @@ EraRefusal OwnWrites::CheckAdmission(const EraContext& context, EraCore& core,
 void OwnWrites::Enqueue(EraContext& context, EraCore& core, EraWrite write) {
   REQUIRE(core.state.MayServe() && !core.fence.is_fenced());
   REQUIRE(write.copies >= kQuorumOfCopies || write.copies.value() <= context.voters.size());
-  if (write.refresh_floor) {
-    write.refresh_floor = VersionVector(core.logs.have().sealed());
-    for (const auto& [origin, log] : core.logs.all())
-      write.refresh_floor->Raise(origin, log.durable());
-  }
   queued_.push_back(std::move(write));
   StartQueued(context, core);
   SOMETIMES(!queued_.empty() && stamp_at_ == kNever, "era.write_waited_for_token");
@@ -100,6 +107,7 @@ void OwnWrites::StartQueued(EraContext& context, EraCore& core) {
   if (!Contains(context.voters, core.self)) return RefuseQueued(context, EraRefusal::kNoVoter);
   if (core.fence.is_fenced()) return RefuseQueued(context, EraRefusal::kSwitching);
   if (context.may_have_forgotten) return RefuseQueued(context, EraRefusal::kNotReady);
+  for (EraWrite& write : queued_) SetRefreshFloor(core.logs, write.refresh_floor);
   const Duration unverified = context.verified ? Duration() : verified_by_ - context.now;
   std::erase_if(queued_, [&](const EraWrite& write) {
     const bool is_ready =
@@ -134,7 +142,7 @@ bool OwnWrites::MayRefresh(const EraContext& context, const LogSet& logs,
   return context.may_skip &&
          refreshes < static_cast<std::ptrdiff_t>(context.options.max_preparing_refreshes) &&
          logs.own_log().unmerged_bytes() < context.options.max_unmerged_bytes &&
-         logs.merged().Covers(floor);
+         (floor != VersionVector() || !LacksEntries(logs)) && logs.merged().Covers(floor);
 }
 
 void OwnWrites::Prepare(EraContext& context, HybridClock& clock, const EraWrite& write) {
@@ -273,7 +281,9 @@ std::optional<VersionVector> OwnWrites::RefreshFloor(const LogSet& logs) const {
     if (floor && least) least->Meet(*floor);
     if (floor && !least) least = floor;
   };
-  for (const EraWrite& write : queued_) add(write.refresh_floor);
+  for (const EraWrite& write : queued_) {
+    if (write.refresh_floor != VersionVector()) add(write.refresh_floor);  // or it is set later
+  }
   const OriginSeq durable = logs.own_log().durable();
   for (auto write = started_.rbegin(); write != started_.rend(); ++write) {
     if (write->seq != OriginSeq() && write->seq <= durable) break;
