@@ -346,9 +346,12 @@ void LateWriteCheck::CheckToken(const SubmittedRequest& submitted, const service
                                      eras_.history.HasRestore({submitted.group, seen.era})
                                  ? StillOwed({submitted.group, seen.era}, seen.seen)
                                  : seen.seen;
+  // A node that has not noticed its restore can write in a closed era. No request waits for that, even if the era reopens.
+  const bool was_closed = !model.At(submitted.committed).IsOpen(seen.era);
   for (const OriginAt& dot : owed.origins()) {
     const bool is_gone = std::ranges::any_of(fallback_.logs(), [&](const FallbackCheck::Log& log) {
-      return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty());
+      return log.origin == dot.origin && (IsGone(log.node) || !log.forgotten.empty() ||
+                                          (was_closed && restored_.contains(log.node)));
     });
     const FallbackCheck::Logged* const logged = fallback_.Find({submitted.group, seen.era}, dot);
     // A compaction takes nothing of an entry without writes.
