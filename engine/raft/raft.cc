@@ -291,12 +291,14 @@ void Raft::OnTimer(StepContext& context) {
 
 void Raft::OnPersisted(StepContext& context, PersistSeq upto) {
   log_.OnPersisted(upto);
-  if (hard_write_ != PersistSeq() && hard_write_ <= upto) {
-    hard_write_ = PersistSeq();
-    if (role() == Role::kCandidate) {  // only now does the own vote count
-      Insert(std::get<Candidacy>(role_).granted, self_);
-      CountVotes(context);
-    }
+  if (hard_write_ <= upto) hard_write_ = PersistSeq();
+  // The end of a recovery may have written the hard state again since the vote.
+  Candidacy* const candidacy = std::get_if<Candidacy>(&role_);
+  if (candidacy != nullptr && candidacy->vote_write != PersistSeq() &&
+      candidacy->vote_write <= upto) {
+    candidacy->vote_write = PersistSeq();
+    Insert(candidacy->granted, self_);  // only now does the own vote count
+    CountVotes(context);
   }
   if (leads()) MaybeCommit(context);
 }
@@ -350,7 +352,8 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
                     .campaign = last_campaign_,
                     .granted = {},
                     .refused = {},
-                    .began_at = context.now.mono};
+                    .began_at = context.now.mono,
+                    .vote_write = hard_write_};
   ResetElectionTimer(context);
   AskForVotes(context, kind, hard_.term);
 }
@@ -376,8 +379,7 @@ Entry Raft::Barrier(const StepContext& context) const {
 
 void Raft::BecomeLeader(StepContext& context) {
   REQUIRE(role() == Role::kCandidate);
-  // A recovery can end during the campaign, which writes the hard state once more.
-  INVARIANT(hard_.vote == self_ && (hard_state_durable() || recovery_.barrier() != Index()));
+  INVARIANT(hard_.vote == self_ && std::get<Candidacy>(role_).vote_write == PersistSeq());
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);

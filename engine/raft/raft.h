@@ -56,7 +56,8 @@ struct Candidacy {  // of a pre-candidate or a candidate
   NodeSet granted;
   NodeSet refused;
   MonoTime began_at = {};
-  Untrusted untrusted = {};  // as they replied
+  Untrusted untrusted = {};    // as they replied
+  PersistSeq vote_write = {};  // that holds a candidate's own vote; 0: it is durable
   friend bool operator==(const Candidacy&, const Candidacy&) = default;
 };
 

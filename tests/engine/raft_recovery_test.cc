@@ -141,7 +141,11 @@ TEST_F(OldDiskRecovery, ANamespaceThatTheCopyLacksStartsAsRecovering) {
   EXPECT_FALSE(IsRecovering(kC));
 }
 
-TEST_F(OldDiskRecovery, ACandidateWinsWhileItWritesThatItHasRecovered) {
+// The parameter says whether the node's vote is durable by the time that its recovery ends.
+class RecoveredCandidate : public OldDiskRecovery, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(EitherOrder, RecoveredCandidate, testing::Bool());
+
+TEST_P(RecoveredCandidate, WinsWhileItWritesThatItHasRecovered) {
   const Cluster::Disk copy = cluster_.CopyDisk(kC);
   ASSERT_TRUE(Put(kA));
   Restore(kC, copy);
@@ -157,9 +161,10 @@ TEST_F(OldDiskRecovery, ACandidateWinsWhileItWritesThatItHasRecovered) {
   const LinkSession session = cluster_.host(kC)->replica().peers().SessionOf(kA);
   const TimeoutNow order{cluster_.raft(kC).term()};
   cluster_.Feed(kC, FrameReceived{kA, session, {{kDefaultNamespace, order}}});
-  while (cluster_.Sync(kC)) continue;
+  if (GetParam()) cluster_.Sync(kC, 1);
   while (cluster_.Work(kC)) continue;
   ASSERT_EQ(RecoveryOf(kC).stage(), Recovery::Stage::kConfirmed);
+  if (!GetParam()) cluster_.Sync(kC, 1);
   while (exchange()) continue;
   EXPECT_TRUE(cluster_.raft(kC).leads());
   EXPECT_FALSE(cluster_.raft(kC).hard_state_durable());
