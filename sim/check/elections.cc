@@ -223,9 +223,13 @@ void Elections::NoteGrants(const StepOf& step, Seat& seat) {
     if (reply == nullptr || message.group != seat.group) continue;
     const Asked& asked = seat.asked;
     if (reply->campaign != asked.campaign || reply->kind != asked.kind) continue;
-    if (reply->proposed != asked.proposed || IsAmong(asked.granted, step.frame->from)) continue;
-    if (reply->granted) seat.asked.granted.push_back(step.frame->from);
-    if (IsFlagged(*reply)) Insert(seat.asked.recovering, step.frame->from);
+    const NodeId voter = step.frame->from;
+    const bool has_granted = IsAmong(asked.granted, voter);
+    if (reply->proposed != asked.proposed || (has_granted && !reply->granted)) continue;
+    if (reply->granted && !has_granted) seat.asked.granted.push_back(voter);
+    // A voter's latest grant says whether it is trusted.
+    Remove(seat.asked.recovering, voter);
+    if (IsFlagged(*reply)) Insert(seat.asked.recovering, voter);
   }
 }
 
