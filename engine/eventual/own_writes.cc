@@ -21,14 +21,10 @@ bool WriteFinds(const LogSet& logs, const VersionVector& seen) {
   });
 }
 
-bool LacksEntries(const LogSet& logs) {
-  return std::ranges::any_of(logs.all(), [](const auto& one) { return one.second.lacks(); });
-}
-
 // All that this node may have reported, which a refresh must see. It stays empty while a log has skipped entries: reports
 // pass the floor on as a promise, and a crash may undo the skip.
 void SetRefreshFloor(const LogSet& logs, std::optional<VersionVector>& floor) {
-  if (floor != VersionVector() || LacksEntries(logs)) return;
+  if (floor != VersionVector() || logs.HasGap()) return;
   floor = VersionVector(logs.have().sealed());
   for (const auto& [origin, log] : logs.all()) floor->Raise(origin, log.durable());
 }
@@ -142,7 +138,7 @@ bool OwnWrites::MayRefresh(const EraContext& context, const LogSet& logs,
   return context.may_skip &&
          refreshes < static_cast<std::ptrdiff_t>(context.options.max_preparing_refreshes) &&
          logs.own_log().unmerged_bytes() < context.options.max_unmerged_bytes &&
-         (floor != VersionVector() || !LacksEntries(logs)) && logs.merged().Covers(floor);
+         (floor != VersionVector() || !logs.HasGap()) && logs.merged().Covers(floor);
 }
 
 void OwnWrites::Prepare(EraContext& context, HybridClock& clock, const EraWrite& write) {
