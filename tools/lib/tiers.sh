@@ -198,13 +198,23 @@ move_kubernetes() {
 
 # ---- the gate --------------------------------------------------------------------------------------------------------
 
+store_suites='--suite unit --suite step --suite golden --suite property --suite contract --suite layers --no-suite sim'
+
+# shellcheck disable=SC2086  # a list of words
+store_tests() {
+  step 'tests: the store' test_plain build $store_suites
+  step 'tests: real nodes, each protocol' test_plain build --suite smoke
+}
+
+background_simulator_build() {
+  niceness=19 step 'build: simulator (beside the tests)' build_quietly build sim/quorate-sim
+}
+
+# shellcheck disable=SC2086  # a list of words
 part_core() {
   need_packages build test core
-  set -- --suite unit --suite step --suite golden --suite property --suite contract --suite layers --no-suite sim
-  step 'build: programs and tests of the store' build_suites build "$@" --suite smoke
-  step 'tests: the store' test_plain build "$@"
-  step 'tests: real nodes, each protocol' test_plain build --suite smoke
-  step 'build: simulator' build_quietly build sim/quorate-sim
+  step 'build: programs and tests of the store' build_suites build $store_suites --suite smoke
+  side_by_side store_tests background_simulator_build
   step 'simulation: smoke, 1,000 seeds of this commit' simulate smoke 1000
 }
 
