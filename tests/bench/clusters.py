@@ -40,6 +40,7 @@ class Shape:
     histories: int = 1  # namespaces with a history that are written at once
     scale: float = 1  # of the retention
     scales_memory: bool = False  # and of SCALED_SETTINGS
+    io_threads: int = 0  # 0: the default
 
     def retained_revisions(self) -> int:
         """An upper bound: Quorate's limit on bytes counts more than the values."""
@@ -250,6 +251,8 @@ class Quorate(Cluster):
         chosen = self.settings
         if self.shape.scales_memory and self.shape.scale != 1:
             chosen = {name: max(1, round(value * self.shape.scale)) for name, value in SCALED_SETTINGS.items()}
+        if self.shape.io_threads:
+            chosen = chosen | {'io_threads': self.shape.io_threads}
         settings = {f'QUORATE_{name.upper()}': str(value) for name, value in chosen.items()}
         return self.quorate('dev', *words, '--dir', self.folder / 'cluster', env=os.environ | settings, **how)
 

@@ -27,6 +27,7 @@ KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, OVER_GRP
          RELEASED_OVER_GRPC: clusters.ReleasedGrpcQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
 SHAPES = {'small': clusters.Shape(), 'large': clusters.Shape(scales_memory=True),
           UNCACHED: clusters.Shape(scale=0.1, scales_memory=True),
+          peers_loads.IO_THREAD: clusters.Shape(io_threads=1),
           peers_loads.LONG_VALUES: clusters.Shape(value_bytes=4096, scales_memory=True),
           peers_loads.HUGE_VALUES: clusters.Shape(value_bytes=16384),
           peers_loads.MANY_HISTORIES: clusters.Shape(value_bytes=4096, histories=4, scales_memory=True)}
@@ -56,6 +57,12 @@ def hardware() -> str:
     model = re.search(r'^model name\s*: (.*)', pathlib.Path('/proc/cpuinfo').read_text(encoding='utf-8'), re.MULTILINE)
     memory_gib = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') / 2**30
     return f'{len(os.sched_getaffinity(0))} cores ({model[1] if model else platform.machine()}), {memory_gib:.0f} GiB of memory'
+
+
+def compiler_of(program: pathlib.Path) -> str:
+    """From the program itself, which need not come from the build directory. Libraries that Debian has built add older ones."""
+    versions = re.findall(r'GCC: .* (\d+)(\.\S+)$', clusters.run('readelf', '--string-dump=.comment', program), re.MULTILINE)
+    return 'GCC ' + ''.join(max(versions, key=lambda version: int(version[0]))) if versions else 'unknown'
 
 
 def keys_of(given: argparse.Namespace, data: str) -> int:
@@ -222,6 +229,7 @@ def main() -> None:
     with Comparison(given, out) as comparison:
         if not comparison.needs(groups):
             sys.exit('none of these systems runs any of these loads')
+        comparison.results.record['compiler'] = compiler_of(given.node or given.build / 'node/quorate-node')
         clusters.progress(f'the results are saved in {out}')
         comparison.run(groups)
     peers_report.report(comparison.results, publish=bool(given.publish))

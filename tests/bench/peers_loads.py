@@ -15,6 +15,7 @@ WITH_RETENTION = (OVER_GRPC, RELEASED_OVER_GRPC)
 LONG_VALUES = '4KiB'  # the keys of the small set
 HUGE_VALUES = '16KiB'
 MANY_HISTORIES = '4KiB, 4 histories'
+IO_THREAD = 'threaded'  # the small set, on nodes with an I/O thread however few cores they have
 UNCACHED = 'uncached'  # a tenth of the large set, with a tenth of Quorate's memory
 
 
@@ -114,6 +115,10 @@ GRPC_GET = Load('grpc-get', 'Linearizable gets', 'get', (ETCD,), system=OVER_GRP
 PIPELINED_PUT = pipelined('pipelined-put', 'Pipelined strong puts', 'set', (REDIS,))
 EVENTUAL_PUT = pipelined('eventual-put', 'Pipelined eventual puts', 'set', (REDIS,), 'eventual')
 EVENTUAL_GET = pipelined('eventual-get', 'Pipelined eventual gets', 'get', (REDIS,), 'eventual')
+# The event loop's time for a get: by the number of connections, without and with an I/O thread.
+CEILINGS = {connections: [dataclasses.replace(GRPC_GET, name=f'grpc-get-{connections}', peers=(), data=data, with_release=False,
+                                              flags=(('--connections', connections),)) for data in ('small', IO_THREAD)]
+            for connections in (16, 256)}
 SWITCH = Load('switch', 'Mode switch', 'switch', (), consistency='eventual', with_release=False)
 SIMULATION = Load('simulation', 'Simulation', 'simulate', (), 'smoke', system=SIMULATOR)
 KUBERNETES = [
@@ -127,6 +132,7 @@ KUBERNETES = [
 PUBLISHED = [
     *KUBERNETES,
     GRPC_PUT, dataclasses.replace(GRPC_PUT, name='grpc-single-put', title="One client's puts", clients=1), GRPC_GET,
+    *CEILINGS[16], *CEILINGS[256],
     PIPELINED_PUT, EVENTUAL_PUT, EVENTUAL_GET, SWITCH, *map(converge, (100, 10_000, 100_000)),
     SIMULATION,
     *map(uncached, (GRPC_PUT, GRPC_GET, EVENTUAL_PUT, EVENTUAL_GET, SWITCH, converge(100), converge(10_000))),

@@ -6,7 +6,7 @@ import re
 import subprocess
 import sys
 
-from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, SIMULATION, SIMULATOR, SUITES, SWITCH, UNCACHED, converge
+from peers_loads import CEILINGS, ETCD, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, SIMULATION, SIMULATOR, SUITES, SWITCH, UNCACHED, converge
 from peers_results import Ratio, Record, Results, label, series_of
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -55,6 +55,7 @@ def setup(results: Results) -> str:
         ['Command', f'`tools/dev bench peers{flags}`'],
         ['Hardware', record['hardware']],
         ['Versions', ', '.join(dict.fromkeys(record['versions'].values()))],
+        ['Compiler', record.get('compiler', NONE)],
         ['CPU use of the idle clusters', f'at most {other_cores:.0%} of a core during a round'],
         ['Rounds with a requested compaction', rounds_with('compactions') or 'none'],
         ['Rounds with a change of leader', rounds_with('elections') or 'none'],
@@ -62,7 +63,7 @@ def setup(results: Results) -> str:
 
 
 def comparison(results: Results, system: str, peer: str) -> str:
-    others, rows = (peer, RELEASE_OF[system]), []
+    others, rows = [peer, *({RELEASE_OF[system]} & results.record['versions'].keys())], []
     for load in results.loads(system=system):
         if peer in load['peers']:
             statistic, unit = ('p50_ms', 'p50 ms') if load['by_latency'] else ('requests_per_second', 'requests/s')
@@ -87,6 +88,16 @@ def resources(results: Results) -> str:
          *(' / '.join(number(results.median(series_of(load, one), name)) for one in (load['system'], load['peers'][0]))
            for name in ('p99_ms', 'cpu_us', 'disk_bytes', 'rss_mb')),
          *(number(results.median(series_of(load), name)) for name in own)] for load in results.compared_loads()])
+
+
+def ceiling(results: Results) -> str:
+    """The rate at which the event loop would be busy all the time."""
+    rows = []
+    for connections, loads in CEILINGS.items():
+        loop_us = [results.median((load.name, load.data, load.system), 'loop_cpu_us') for load in loads]
+        if any(loop_us):
+            rows.append([str(connections), *(number(round(1e6 / one, -3) if one else None) for one in loop_us)])
+    return table(['Connections', 'Gets/s without I/O threads', 'With one'], rows)
 
 
 def switches(results: Results) -> str:
@@ -165,7 +176,7 @@ def suite_table(results: Results) -> str:
 
 
 # A section's markers in its page have the name of its function.
-SECTIONS = {PAGE: (setup, switches, convergence, against_etcd, against_redis, resources),
+SECTIONS = {PAGE: (setup, switches, convergence, against_etcd, against_redis, resources, ceiling),
             ROOT / 'docs/internals/performance.md': (simulation,), ROOT / 'README.md': (summary,)}
 
 
@@ -182,7 +193,7 @@ def fill(path: pathlib.Path, page: str, results: Results) -> str:
 def report(results: Results, *, publish: bool) -> None:
     """Exits with an error if a round has failed. The page then names that round."""
     is_suite = results.record['settings']['loads'] in SUITES
-    sections = (suite_table,) if is_suite else (setup, against_etcd, against_redis, switches, convergence, simulation)
+    sections = (suite_table,) if is_suite else (setup, against_etcd, against_redis, ceiling, switches, convergence, simulation)
     texts = [section(results) for section in (details, *sections)]
     print('', *(text for text in texts if not text.endswith('---|')), sep='\n\n', flush=True)  # only tables with rows
     if publish and is_suite:

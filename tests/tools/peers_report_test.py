@@ -17,7 +17,7 @@ import peers_bench  # noqa: E402
 import peers_loads  # noqa: E402
 import peers_measure  # noqa: E402
 import peers_report  # noqa: E402
-from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS  # noqa: E402
+from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS, RELEASED_OVER_GRPC  # noqa: E402
 from peers_results import Record, Results, series_of  # noqa: E402
 
 README = peers_report.ROOT / 'README.md'
@@ -105,13 +105,24 @@ class PeersReportTest(unittest.TestCase):
 
     def test_a_speedup_agrees_with_the_median_rates(self) -> None:
         results = results_of(*rounds('grpc-put:4KiB', OVER_GRPC, 70, 140, 100), *rounds('grpc-put:4KiB', ETCD, 10, 20, 50))
-        self.assertIn('| Puts of 4 KiB | requests/s | 100 | 20 | 5 (2 to 7) | – |', peers_report.against_etcd(results))
+        self.assertIn('| Puts of 4 KiB | requests/s | 100 | 20 | 5 (2 to 7) |', peers_report.against_etcd(results))
         self.assertIn('| Puts of 4 KiB | etcd | 5.0 | – |', peers_report.summary(results))
 
     def test_a_higher_latency_is_a_speedup_below_one(self) -> None:
         results = results_of(*rounds('resumed-watch:4KiB', OVER_GRPC, 8, statistic='p50_ms'),
                              *rounds('resumed-watch:4KiB', ETCD, 2, statistic='p50_ms'))
-        self.assertIn('| Resumed watch | p50 ms | 8 | 2 | 0.25 | – |', peers_report.against_etcd(results))
+        self.assertIn('| Resumed watch | p50 ms | 8 | 2 | 0.25 |', peers_report.against_etcd(results))
+
+    def test_a_release_gets_a_column_only_if_it_has_run(self) -> None:
+        results = results_of(*rounds('grpc-get:small', OVER_GRPC, 30), *rounds('grpc-get:small', RELEASED_OVER_GRPC, 20))
+        self.assertEqual(peers_report.against_etcd(results).count('Speedup'), 1)
+        results.record['versions'][RELEASED_OVER_GRPC] = 'Quorate 0.1.0'
+        self.assertIn('| Linearizable gets | requests/s | 30 | – | – | 1.50 |', peers_report.against_etcd(results))
+
+    def test_the_ceiling_is_the_inverse_of_the_loop_time(self) -> None:
+        results = results_of(*rounds('grpc-get-256:small', OVER_GRPC, 20, statistic='loop_cpu_us'),
+                             *rounds('grpc-get-256:threaded', OVER_GRPC, 8, statistic='loop_cpu_us'))
+        self.assertTrue(peers_report.ceiling(results).endswith('---|\n| 256 | 50,000 | 125,000 |'))
 
     def test_a_suite_is_compared_with_its_baseline(self) -> None:
         results = results_of(*rounds('incr at the leader:small', QUORATE, 400), *rounds('script at the leader:small', QUORATE, 100),
