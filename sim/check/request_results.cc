@@ -158,7 +158,7 @@ std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
   if (!Expect(Check::kResultOfModel, is_right, c,
               "the state at that index gives the procedure another result"))
     return std::nullopt;
-  Settle(c, {effect.has_changed[place] ? WriteFate::kTransaction : WriteFate::kNoEffect});
+  Settle(c, effect.has_changed[place] ? WriteFate::kTransaction : WriteFate::kNoEffect);
   const Revision after = model.RevisionAt(serial);
   if (!is_logged || logged->revision_before == after) return PointOfRevision(after, after);
   return PointOfRevision(logged->revision_before, after, place);

@@ -29,8 +29,7 @@ Checkers::Checkers(Verdicts& verdicts, const Options& options)
       eras(verdicts, options.era, options.kv),
       standings(verdicts),
       dates(verdicts, options.era.clock.bound),
-      switch_marks(options),
-      verdicts_(verdicts) {}
+      switch_marks(options) {}
 
 void Checkers::OnBoot(GhostNode& node, const Recovered& recovered, BootNumber boot) {
   elections.OnBoot(node.id);

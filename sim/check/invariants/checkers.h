@@ -50,8 +50,6 @@ class Checkers {
   StateMachineCheck machines{eras.record};
 
  private:
-  Verdicts& verdicts_;
-
   void MakeDurable(GhostNode& node, PersistSeq upto);
   void OnInput(const ObservedStep& step);
   void CheckServing(const ObservedStep& step, const Effects& effects);
