@@ -244,7 +244,9 @@ void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime no
     const VersionVector merged = era->logs().merged();
     for (const OriginAt& at : merged.origins()) progress += at.seq.value();
   }
-  const bool lacks = group.round || (raft.leads() && raft.applied() < raft.log().last().index);
+  // Behind a fence, a follower's own clients wait for those entries too.
+  const bool awaits_commits = raft.leads() || raft.mode().phase > Phase::kPredrain;
+  const bool lacks = group.round || (awaits_commits && raft.applied() < raft.log().last().index);
   const bool has_gained = std::exchange(group.progress, progress) != progress;
   group.stalled_since = !lacks || !is_led ? kNever
                         : has_gained      ? now

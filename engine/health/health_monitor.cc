@@ -137,7 +137,8 @@ const char* HealthMonitor::WhyNotReadyForEventual(const Replica& replica, GroupI
     const Era* const era = replica.era(group);
     if (era == nullptr || !era->state().is_ready() || era->state().has_diverged()) return "loading";
     if (!Contains(raft->configuration().incoming, replica.self())) return "not a voter";
-    if (era->fence().is_fenced() && IsLeaderless(replica, *raft, now.mono))
+    if (era->fence().is_fenced() &&
+        (IsLeaderless(replica, *raft, now.mono) || IsStalled(replica, *raft, now.mono)))
       return "mode switch is stuck";
     if (TimestampLead(replica, group, now)) return kHasFutureTimestamps;
     if (HasTooManyRestarts(replica, group)) return "too many restarts";
