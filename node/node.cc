@@ -489,7 +489,7 @@ ProcessFacts Node::ReadFacts() const {
           .certificates = credentials_.certificates(),
           .credentials_error = credentials_.error(),
           .is_cpu_starved = monitor_.loop().cpu().IsStarved(now_.mono),
-          .index_bytes = indexes.total_bytes,
+          .index_bytes = indexes.unpartitioned_bytes,
           .cached_index_bytes = indexes.cached_bytes,
           .former_members = peers_.FormerMembers(),
           .duplicate_nodes = peers_.DuplicateNodes()};

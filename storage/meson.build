@@ -76,6 +76,7 @@ rocks_lib = static_library(
   'state/rocks_status.cc',
   'state/rocks_store.cc',
   'state/rocks_suspicions.cc',
+  'state/rocks_table_factory.cc',
   dependencies: [storage_dep, rocksdb_dep, threads_dep],
 )
 rocks_dep = declare_dependency(link_with: rocks_lib, dependencies: [storage_dep, rocksdb_dep, threads_dep])

@@ -69,7 +69,7 @@ struct ProcessFacts {
   std::vector<Certificate> certificates = {};  // those in use
   std::string credentials_error = {};          // why the files would not do for the next start
   bool is_cpu_starved = false;
-  std::uint64_t index_bytes = 0;         // of the state store's indexes and filters
+  std::uint64_t index_bytes = 0;         // of the state store's unpartitioned indexes and filters
   std::uint64_t cached_index_bytes = 0;  // their share of the cache
   NodeSet former_members =
       {};  // running nodes of the cluster that this one was forced or restored from

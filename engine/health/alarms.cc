@@ -287,8 +287,8 @@ AlarmCases FindSmallCache(const Observed& seen) {
   const std::uint64_t needed = seen.process.index_bytes;
   const std::uint64_t share = seen.process.cached_index_bytes;
   return OnNode(needed >= kMinReportedBytes && needed > share + share / 5,
-                absl::StrCat("the indexes need ", needed >> 20, " MiB, and get ", share >> 20,
-                             " MiB of cache_mb"));
+                absl::StrCat("the unpartitioned indexes need ", needed >> 20, " MiB, and get ",
+                             share >> 20, " MiB of cache_mb"));
 }
 
 AlarmCases FindTooManyRestarts(const Observed& seen) {

@@ -9,11 +9,9 @@
 #include <rocksdb/advanced_cache.h>
 #endif
 
-#include <map>
-#include <string>
 #include <utility>
 
-#include "absl/strings/numbers.h"
+#include "storage/state/rocks_table_factory.h"
 
 namespace quorate {
 namespace {
@@ -31,6 +29,11 @@ class BlockCache::Events final : public rocksdb::EventListener {
  public:
   explicit Events(std::shared_ptr<BlockCache> cache) : cache_(std::move(cache)) {}
 
+  // RocksDB calls it on the thread that writes the file.
+  void OnTableFileCreationStarted(const rocksdb::TableFileCreationBriefInfo& file) override {
+    if (file.reason == rocksdb::TableFileCreationReason::kCompaction)
+      AnnounceFileBytes(cache_->row_bytes_);
+  }
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& /*job*/) override {
     cache_->Resize(*db);
   }
@@ -55,7 +58,7 @@ BlockCache::BlockCache(std::size_t data_bytes, std::size_t max_index_bytes)
 void BlockCache::Configure(rocksdb::BlockBasedTableOptions& options) const {
   options.block_cache = cache_;
   options.cache_index_and_filter_blocks = true;
-  // An index that has been evicted is read as a whole, so it is small and needs no decompression.
+  // What has been evicted of an index is read again, so it is small and needs no decompression.
   options.index_block_restart_interval = kIndexRestartInterval;
   options.enable_index_compression = false;
 }
@@ -65,14 +68,19 @@ std::shared_ptr<rocksdb::EventListener> BlockCache::Listener() {
 }
 
 void BlockCache::Resize(rocksdb::DB& db) {
-  std::map<std::string, std::string> sums;
+  rocksdb::TablePropertiesCollection files;
+  if (!db.GetPropertiesOfAllTables(&files).ok()) return;
   std::size_t indexes = 0;
-  std::size_t filters = 0;
-  if (!db.GetMapProperty(rocksdb::DB::Properties::kAggregatedTableProperties, &sums) ||
-      !absl::SimpleAtoi(sums["index_size"], &indexes) ||
-      !absl::SimpleAtoi(sums["filter_size"], &filters))
-    return;
-  index_bytes_ = indexes + filters;
+  std::size_t unpartitioned = 0;
+  std::size_t rows = 0;
+  for (const auto& [name, file] : files) {
+    indexes += file->index_size + file->filter_size;
+    if (file->index_partitions == 0) unpartitioned += file->index_size + file->filter_size;
+    rows += file->raw_key_size + file->raw_value_size;
+  }
+  index_bytes_ = indexes;
+  unpartitioned_bytes_ = unpartitioned;
+  row_bytes_ = rows;
   cache_->SetCapacity(data_bytes_ + index_memory().cached_bytes);
 }
 

@@ -16,6 +16,7 @@
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_ingest_guard.h"
 #include "storage/state/rocks_status.h"
+#include "storage/state/rocks_table_factory.h"
 #include "storage/state/row_index.h"
 
 namespace quorate {
@@ -62,6 +63,9 @@ rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const Fil
   writing.strict_bytes_per_sync = true;
   // It stays in the page cache: its rows are the most recent ones.
   rocksdb::SstFileWriter file(writing, db.GetOptions(), nullptr, /*invalidate_page_cache=*/false);
+  std::uint64_t bytes = 0;
+  for (const KvRowView& row : content.rows) bytes += row.key.size() + ValueBytesOf(row);
+  AnnounceFileBytes(bytes);
   rocksdb::Status status = file.Open(path);
   for (std::size_t i = 0; i < content.ranges.size() && status.ok(); ++i)
     status = file.DeleteRange(content.ranges[i]->from, content.ranges[i]->to);

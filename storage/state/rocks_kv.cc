@@ -33,6 +33,7 @@
 #include "storage/state/rocks_reads.h"
 #include "storage/state/rocks_reclaimer.h"
 #include "storage/state/rocks_scrubber.h"
+#include "storage/state/rocks_table_factory.h"
 #include "storage/trash.h"
 
 namespace quorate {
@@ -405,7 +406,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   cache->Configure(table);
   // Rows are looked up one by one, many of them in vain.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.table_factory = NewTableFactory(table);
   // Levels fill from the last one up. Otherwise RocksDB puts each of the first ingested files into a deep level of its own, and
   // the compaction of a key range then rewrites it once for each of those levels.
   const absl::StatusOr<bool> is_static =

@@ -1,17 +1,23 @@
 // After a start, every kind of lookup caches the indexes and filters that it reads. RocksDB's releases differ in that.
 #include <gtest/gtest.h>
+#include <rocksdb/sst_file_reader.h>
 
+#include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "storage/keys.h"
+#include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_kv.h"
+#include "storage/state/rocks_store.h"
 #include "tests/contract/stores.h"
 
 namespace quorate::rocks_cache_test {
@@ -84,6 +90,94 @@ TEST_F(RocksCacheTest, OverwritesReadIndexesOnce) {
                            [this, next = 0U](const std::vector<std::string>& keys) mutable {
                              EXPECT_EQ(db().Write({KvPut{keys[next++], "new"}}), absl::OkStatus());
                            });
+}
+
+// Large enough for partitions (rocks_table_factory.h), with an index of about 500 KiB.
+class RocksPartitionsTest : public testing::Test {
+ protected:
+  static constexpr std::size_t kLargeRows = 5000;
+
+  static std::string KeyOf(std::size_t row) {
+    return TablePrefix({GroupId(1 + static_cast<std::uint32_t>(row / 2000)), Generation(1)},
+                       Table::kRow) +
+           std::to_string(10'000 + row) + std::string(60, 'k');
+  }
+  static std::string ValueOf(std::size_t row) {
+    return std::string(4000, 'v') + std::to_string(row);
+  }
+
+  // Each batch becomes a file that spans all keys.
+  void Fill(std::size_t batches) const {
+    const std::unique_ptr<RocksDatabase> db = OpenRocksDatabase(path(), {}).value();
+    for (std::size_t first = 0; first < batches; ++first) {
+      KvBatch batch;
+      for (std::size_t row = first; row < kLargeRows; row += batches)
+        batch.emplace_back(KvPut{KeyOf(row), ValueOf(row)});
+      ASSERT_EQ(db->Write(std::move(batch)), absl::OkStatus());
+      ASSERT_EQ(db->Sync(), absl::OkStatus());
+    }
+    for (int i = 0; i < 6000 && db->index_memory().unpartitioned_bytes > 0; ++i)
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    ASSERT_EQ(db->index_memory().unpartitioned_bytes, 0U);
+  }
+
+  void ExpectSmallReadsWithoutCache() const {
+    const std::unique_ptr<RocksDatabase> db =
+        OpenRocksDatabase(path(), {.cache_bytes = 1, .max_index_bytes = 1}).value();
+    ASSERT_GT(db->index_memory().total_bytes, 150U << 10);
+    const std::uint64_t before = BytesRead();
+    for (std::size_t row = 0; row < kLargeRows; row += 50)
+      EXPECT_EQ(db->Get(KeyOf(row)).value(), ValueOf(row));
+    EXPECT_LT((BytesRead() - before) / (kLargeRows / 50), 32U << 10);
+  }
+
+  std::string path() const { return folder_ / "map"; }
+
+ private:
+  TemporaryFolder folder_;
+};
+
+TEST_F(RocksPartitionsTest, ALookupInALargeFlushReadsOnePartition) {
+  Fill(1);
+  ExpectSmallReadsWithoutCache();
+}
+
+TEST_F(RocksPartitionsTest, ACompactionOfSmallFlushesPartitionsItsOutput) {
+  Fill(kMinLevel0Files);
+  ExpectSmallReadsWithoutCache();
+}
+
+// Wherever a bit flips, a rebuild serves no wrong row, and loses those of one partition at most.
+TEST_F(RocksPartitionsTest, ABadBlockOrPartitionLosesFewRows) {
+  Fill(1);
+  const std::string intact = path() + ".intact";
+  std::filesystem::copy(path(), intact);
+  std::string file;
+  for (const auto& entry : std::filesystem::directory_iterator(path())) {
+    if (entry.path().extension() == ".sst") file = entry.path();
+  }
+  rocksdb::SstFileReader reader({});
+  ASSERT_TRUE(reader.Open(file).ok());
+  const rocksdb::TableProperties sizes = *reader.GetTableProperties();
+  for (const std::uint64_t offset : {sizes.data_size / 2, sizes.data_size + sizes.filter_size / 3,
+                                     sizes.data_size + sizes.filter_size + sizes.index_size / 2}) {
+    std::filesystem::remove_all(path());
+    std::filesystem::copy(intact, path());
+    std::fstream bytes(file, std::ios::in | std::ios::out | std::ios::binary);
+    const int byte = bytes.seekg(static_cast<std::streamoff>(offset)).get();
+    ASSERT_TRUE(
+        bytes.seekp(static_cast<std::streamoff>(offset)).put(static_cast<char>(byte ^ 4)).flush());
+    const std::unique_ptr<RocksStore> store = RocksStore::Open(path(), {}, 0).value();
+    EXPECT_TRUE(absl::IsDataLoss(store->Scrub(std::size_t{1} << 30).damage)) << offset;
+    ASSERT_EQ(store->Sync(), absl::OkStatus());
+    std::size_t lost = 0;
+    for (std::size_t row = 0; row < kLargeRows; ++row) {
+      const absl::StatusOr<std::optional<std::string>> value = store->Get(KeyOf(row));
+      if (absl::IsDataLoss(value.status())) ++lost;
+      EXPECT_TRUE(absl::IsDataLoss(value.status()) || value.value() == ValueOf(row)) << row;
+    }
+    EXPECT_LT(lost, kLargeRows / 10) << offset;
+  }
 }
 
 }  // namespace

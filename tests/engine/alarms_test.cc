@@ -59,7 +59,7 @@ TEST_F(Alarms, IndexesThatOutgrowTheCacheAreReportedWithTheirSize) {
   EXPECT_TRUE(CasesOf("cache_too_small").empty());
   facts_.index_bytes = 121 << 20;
   EXPECT_EQ(CasesOf("cache_too_small").at(0).detail,
-            "the indexes need 121 MiB, and get 100 MiB of cache_mb");
+            "the unpartitioned indexes need 121 MiB, and get 100 MiB of cache_mb");
 }
 
 TEST_F(Alarms, AMissingLeaderIsReportedForEachGroupWithItsAge) {
