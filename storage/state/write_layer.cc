@@ -34,10 +34,10 @@ std::size_t SizeOfWrite(const KvRowView& write) {
   return write.key.size() + (write.value ? write.value->size() + write.suffix.size() : 0);
 }
 
-// Numbers that sort as the first 24 bytes do. In a span's index, many keys differ only in the revision at their end.
-using SortKey = std::array<std::uint64_t, 3>;
-SortKey SortKeyOf(std::string_view bytes) {
-  SortKey numbers{};
+// Numbers that sort as the first bytes do.
+template <class Numbers>
+Numbers NumbersOf(std::string_view bytes) {
+  Numbers numbers{};
   std::copy_n(bytes.begin(), std::min(bytes.size(), sizeof numbers),
               reinterpret_cast<char*>(numbers.data()));
   if (std::endian::native == std::endian::little) {
@@ -187,8 +187,8 @@ class LayerMerge {
 void WriteLayer::Table::Add(const PackedRow& row) {
   const std::string_view key = row.key();
   // Rows that arrive in order, as those of a snapshot do, leave no sorting to the first scan.
-  if (unsorted.empty() && (sorted.empty() || sorted.rbegin()->first < key)) {
-    sorted.emplace_hint(sorted.end(), key, &row);
+  if (unsorted.empty() && (sorted.empty() || sorted.rbegin()->key() < key)) {
+    sorted.insert(sorted.end(), {HeadOf(key), &row});
     return;
   }
   if (unsorted.size() >= kMaxUnsortedRows &&
@@ -205,35 +205,52 @@ void WriteLayer::Table::Add(const PackedRow& row) {
 WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
   const std::lock_guard<std::mutex> lock(mutex);
   if (unsorted.empty()) return sorted;
+  // In a span's index, many keys differ only in the revision at their end.
+  using SortKey = std::array<std::uint64_t, 3>;
   struct Item {
     SortKey sort_key;
-    std::string_view key;
-    const PackedRow* row;
+    SortedRow entry;
   };
   std::vector<Item> items;
   items.reserve(unsorted.size());
   for (const PackedRow* const row : std::exchange(unsorted, {})) {
-    if (!row->is_superseded)
-      items.push_back({SortKeyOf(row->key().substr(shared_bytes)), row->key(), row});
+    if (row->is_superseded) continue;
+    const std::string_view key = row->key();
+    items.push_back({NumbersOf<SortKey>(key.substr(shared_bytes)), {HeadOf(key), row}});
   }
   std::stable_sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
     for (std::size_t i = 0; i < a.sort_key.size(); ++i) {
       if (a.sort_key[i] != b.sort_key[i]) return a.sort_key[i] < b.sort_key[i];
     }
-    return a.key < b.key;
+    return a.entry.key() < b.entry.key();
   });
   constexpr std::size_t kAhead = 8;
   for (std::size_t i = 0; i < items.size(); ++i) {
-    if (i + kAhead < items.size()) __builtin_prefetch(items[i + kAhead].key.data());
-    sorted.insert_or_assign(sorted.end(), items[i].key, items[i].row);
+    if (i + kAhead < items.size()) __builtin_prefetch(items[i + kAhead].entry.row);
+    sorted.insert(sorted.end(), items[i].entry)->row = items[i].entry.row;
   }
   return sorted;
+}
+
+WriteLayer::KeyHead WriteLayer::Table::HeadOf(std::string_view key) const {
+  return NumbersOf<KeyHead>(key.substr(prefix.size()));
+}
+
+WriteLayer::SortedRows::iterator WriteLayer::Table::LowerBound(std::string_view key) {
+  struct Probe {
+    KeyHead head;
+    std::string_view text;
+    std::string_view key() const { return text; }
+  };
+  SortedRows& rows = Sorted();
+  if (key.starts_with(prefix)) return rows.lower_bound(Probe{HeadOf(key), key});
+  return key < prefix ? rows.begin() : rows.end();
 }
 
 WriteLayer::Table& WriteLayer::TableOf(std::string_view key) {
   const std::string_view partition = PartitionOf(key);
   if (last_table_ == nullptr || last_table_->first != partition)
-    last_table_ = &*tables_.try_emplace(std::string(partition)).first;
+    last_table_ = &*tables_.try_emplace(std::string(partition), partition).first;
   return last_table_->second;
 }
 
@@ -285,8 +302,8 @@ void WriteLayer::Drop(KvDeleteRange range) {
       table = tables_.erase(table);
       continue;
     }
-    SortedRows& rows = table++->second.Sorted();
-    rows.erase(rows.lower_bound(range.from), rows.lower_bound(range.to));
+    Table& rows = table++->second;
+    rows.Sorted().erase(rows.LowerBound(range.from), rows.LowerBound(range.to));
   }
   // A history drops the same range again and again, each time a little further.
   std::erase_if(dropped_, [&range](const KvDeleteRange& earlier) {
@@ -306,16 +323,15 @@ bool WriteLayer::Drops(std::string_view key) const {
 const PackedRow* WriteLayer::Find(std::string_view key) const {
   const auto table = tables_.find(PartitionOf(key));
   if (table == tables_.end()) return nullptr;
-  const SortedRows& rows = table->second.Sorted();
-  const auto found = rows.find(key);
-  return found == rows.end() ? nullptr : found->second;
+  const auto found = table->second.LowerBound(key);
+  return found == table->second.sorted.end() || found->key() != key ? nullptr : found->row;
 }
 
 std::vector<KvRowView> WriteLayer::Rows() const {
   std::vector<KvRowView> rows;
   rows.reserve(rows_);
   for (auto& [prefix, table] : tables_) {
-    for (const auto& [key, row] : table.Sorted()) rows.push_back({key, row->value()});
+    for (const SortedRow& one : table.Sorted()) rows.push_back({one.key(), one.row->value()});
   }
   return rows;
 }
@@ -345,7 +361,7 @@ void WriteLayer::Cursor::Next() {
 // A table after the range stays unsorted.
 void WriteLayer::Cursor::EnterTable(std::string_view from) {
   if (table_ != tables_end_ && to_ && table_->first >= *to_) table_ = tables_end_;
-  if (table_ != tables_end_) at_ = table_->second.Sorted().lower_bound(from);
+  if (table_ != tables_end_) at_ = table_->second.LowerBound(from);
 }
 
 void WriteLayer::Cursor::Settle() {
@@ -353,7 +369,7 @@ void WriteLayer::Cursor::Settle() {
     ++table_;
     EnterTable({});
   }
-  row_ = table_ == tables_end_ || (to_ && at_->first >= *to_) ? nullptr : at_->second;
+  row_ = table_ == tables_end_ || (to_ && at_->key() >= *to_) ? nullptr : at_->row;
 }
 
 absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,

@@ -4,6 +4,7 @@
 //   a table (keys.h) are sorted a few thousand at a time, and before the table is read in order.
 // Threads: while one thread changes the layer, no other may use it. Afterwards any number may read it.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -15,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "storage/kv.h"
 #include "storage/state/row_chunk.h"
 
@@ -24,7 +25,22 @@ namespace quorate {
 class WriteLayer {
   struct Table;
   using Tables = std::map<std::string, Table, std::less<>>;  // by the prefix of their keys
-  using SortedRows = absl::btree_map<std::string_view, const PackedRow*>;
+
+  // The rows are scattered over many megabytes, so most comparisons use only `head`: the first bytes of the key after its table's prefix.
+  using KeyHead = std::array<std::uint64_t, 2>;
+  struct SortedRow {
+    KeyHead head;
+    mutable const PackedRow* row;  // may be replaced by another of the same key
+    std::string_view key() const { return row->key(); }
+  };
+  struct KeyOrder {
+    using is_transparent = void;
+    bool operator()(const auto& a, const auto& b) const {
+      if (a.head[0] != b.head[0]) return a.head[0] < b.head[0];
+      return a.head[1] != b.head[1] ? a.head[1] < b.head[1] : a.key() < b.key();
+    }
+  };
+  using SortedRows = absl::btree_set<SortedRow, KeyOrder>;
 
  public:
   // Requires: `number` is not 0.
@@ -73,6 +89,9 @@ class WriteLayer {
 
  private:
   struct Table {
+    explicit Table(std::string_view key_prefix) : prefix(key_prefix) {}
+
+    const std::string prefix;
     std::mutex mutex;  // held while sorting
     SortedRows sorted;
     std::vector<const PackedRow*> unsorted;
@@ -80,6 +99,10 @@ class WriteLayer {
 
     void Add(const PackedRow& row);
     SortedRows& Sorted();
+    // Requires: the key starts with `prefix`.
+    KeyHead HeadOf(std::string_view key) const;
+    // Sorts the rows. The key may lie outside the table.
+    SortedRows::iterator LowerBound(std::string_view key);
   };
 
   struct Chunks {
