@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 
@@ -21,6 +22,13 @@ MapFlusher::~MapFlusher() {
   }
   wakeup_.notify_one();
   if (thread_.joinable()) thread_.join();
+}
+
+void MapFlusher::SetFreeBytes(std::optional<std::uint64_t> free_bytes) {
+  constexpr std::uint64_t kMinShrunkBytes = std::uint64_t{64}
+                                            << 20;  // the default reserve holds four
+  const std::uint64_t share = free_bytes.value_or(UINT64_MAX) / (4 * kMostBuffers);
+  buffer_bytes_ = std::min(max_buffer_bytes_, std::max(share, kMinShrunkBytes));
 }
 
 bool MapFlusher::StartIfDue() {

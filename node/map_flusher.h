@@ -6,7 +6,9 @@
 #pragma once
 #include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -20,12 +22,17 @@ class MapFlusher {
   // `buffer_bytes`: so much in memory is due to be flushed. `wake_fd`: an eventfd of the driver's loop that is written to when
   // a flush has ended.
   MapFlusher(MapStore& map, std::size_t buffer_bytes, int wake_fd)
-      : map_(map), buffer_bytes_(buffer_bytes), wake_fd_(wake_fd) {}
+      : map_(map),
+        max_buffer_bytes_(buffer_bytes),
+        buffer_bytes_(buffer_bytes),
+        wake_fd_(wake_fd) {}
   // Waits for the one that is under way.
   ~MapFlusher();
   MapFlusher(const MapFlusher&) = delete;
   MapFlusher& operator=(const MapFlusher&) = delete;
 
+  // A large buffer shrinks with the free space of the state store's disk, so that its flush fits. nullopt: unknown.
+  void SetFreeBytes(std::optional<std::uint64_t> free_bytes);
   // Begins one if the map was asked for any, or holds so much that is not on the disk. Returns whether it did.
   bool StartIfDue();
   // Makes a flush due, however little is in memory.
@@ -41,7 +48,8 @@ class MapFlusher {
   void FlushWhileBusy();
 
   MapStore& map_;
-  const std::size_t buffer_bytes_;
+  const std::size_t max_buffer_bytes_;
+  std::size_t buffer_bytes_;
   const int wake_fd_;
   bool is_requested_ = false;
   std::vector<PortRequest> under_way_;

@@ -362,6 +362,7 @@ void Node::Turn() {
       disk_.NextTimer() <= now_.mono) {
     const bool was_low = disk_.is_low();
     if (const std::optional<DiskSpace> space = disk_.Look(now_.mono)) Feed(*space);
+    flusher_.SetFreeBytes(disk_.usage().disks.state_free);
     if (disk_.is_low() != was_low) journal_.Say(was_low ? "disk.enough" : "disk.low");
   }
   if (peers_.NextTimer() <= now_.mono) peers_.OnTimer();

@@ -29,6 +29,7 @@ struct Automatic {
   std::uint64_t* number;
   std::uint64_t (*choose)();
   std::uint64_t most;
+  std::uint64_t least = 0;
 };
 // Where a field's value stands.
 using Place = std::variant<std::string*, std::uint64_t*, bool*, Duration*, Endpoint*, NodeId*,
@@ -160,8 +161,12 @@ const Field kFields[] = {
      }},
     {"map_buffer_mb",
      "size in MiB at which the state store's write buffer is flushed to disk; a slow disk can "
-     "raise memory use to four times this",
-     [](Settings& s) { return Place(&s.map_buffer_mb); }},
+     "raise memory use to four times this; \"auto\" is 1/64 of the memory, from 64 to 256",
+     [](Settings& s) {
+       return Place(Automatic{&s.map_buffer_mb,
+                              [] { return AutomaticMapBufferMb(ReadMemoryLimit()); }, kMostBufferMb,
+                              1});
+     }},
     {"map_compression",
      "compression of the state store's files: none, lz4, zstd or snappy; a change applies to files "
      "written afterwards; auto is lz4 for a new store, and otherwise what the store last used",
@@ -322,8 +327,8 @@ absl::Status Take(const Json& value, const Place& place) {
             if (value == "auto") {
               *to.number = to.choose();
             } else if (!number(*to.number, std::numeric_limits<std::int64_t>::max()).ok()) {
-              return WrongValue(
-                  absl::StrCat("expected a number from 0 to ", to.most, ", or \"auto\""));
+              return WrongValue(absl::StrCat("expected a number from ", to.least, " to ", to.most,
+                                             ", or \"auto\""));
             }
             return absl::OkStatus();
           },
@@ -708,6 +713,11 @@ std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes) {
   const std::uint64_t memory_mb = memory_bytes >> 20;
   const std::uint64_t spare_mb = memory_mb - std::min(memory_mb, kOtherLimitsMb);
   return std::min({memory_mb / 4, std::max(spare_mb, kSmallCacheMb), kMostBufferMb});
+}
+
+// A larger buffer would save few more compactions, and lengthen crash recovery.
+std::uint64_t AutomaticMapBufferMb(std::uint64_t memory_bytes) {
+  return std::clamp<std::uint64_t>((memory_bytes >> 20) / 64, 64, 256);
 }
 
 // The loop, the log's thread and compactions need cores too, and more threads than four would only wait for the loop.

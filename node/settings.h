@@ -24,7 +24,8 @@ namespace quorate {
 
 // What `cache_mb` is as "auto", for a process that may use `memory_bytes`.
 std::uint64_t AutomaticCacheMb(std::uint64_t memory_bytes);
-// Likewise for `io_threads`.
+// Likewise for `map_buffer_mb` and `io_threads`.
+std::uint64_t AutomaticMapBufferMb(std::uint64_t memory_bytes);
 std::uint64_t AutomaticIoThreads(std::uint64_t cores);
 
 struct Settings : ProtocolSettings {
@@ -44,7 +45,7 @@ struct Settings : ProtocolSettings {
   Duration damage_confirm = Seconds(15);
   std::uint64_t io_threads = AutomaticIoThreads(ReadCoreLimit());
   std::uint64_t cache_mb = AutomaticCacheMb(ReadMemoryLimit());
-  std::uint64_t map_buffer_mb = 64;
+  std::uint64_t map_buffer_mb = AutomaticMapBufferMb(ReadMemoryLimit());
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
   std::uint64_t fallback_memory_mb = Options().max_fallback_bytes >> 20;

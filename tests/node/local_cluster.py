@@ -140,7 +140,7 @@ class Cluster:
         self.port = port
         self.ids = range(1, size + 1)
         self.settings = {'members': {node: f'127.0.0.1:{port + 10 + node}' for node in self.ids}, 'disk_reserve_mb': 16, 'cache_mb': 256,
-                         **settings}
+                         'map_buffer_mb': 64, **settings}
         self.processes = {}
         self.tls = self.login = None  # for its clients; the login is USER:PASSWORD
 

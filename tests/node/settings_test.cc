@@ -65,6 +65,15 @@ TEST(Settings, AnAutomaticCacheLeavesRoomForTheOtherLimits) {
     EXPECT_EQ(AutomaticCacheMb(std::uint64_t{memory_mb} << 20), cache_mb) << memory_mb;
 }
 
+TEST(Settings, TheWriteBufferGrowsWithTheMemory) {
+  for (const auto& [memory_mb, buffer_mb] :
+       {std::pair(512U, 64U), {4096, 64}, {8192, 128}, {65536, 256}})
+    EXPECT_EQ(AutomaticMapBufferMb(std::uint64_t{memory_mb} << 20), buffer_mb) << memory_mb;
+  EXPECT_EQ(ReadSettings(kLeast, {})->map_buffer_mb, AutomaticMapBufferMb(ReadMemoryLimit()));
+  EXPECT_EQ(ErrorOf(And({"--map-buffer-mb", "1g"})),
+            "--map-buffer-mb: expected a number from 1 to 1048576, or \"auto\"");
+}
+
 TEST(Settings, IoThreadsBeginAtFourCores) {
   for (const auto& [cores, threads] : {std::pair(0U, 0U), {3, 0}, {4, 1}, {8, 2}, {128, 4}})
     EXPECT_EQ(AutomaticIoThreads(cores), threads) << cores;

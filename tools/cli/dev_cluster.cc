@@ -27,6 +27,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr const char* kDraft = "/.cluster.json.new";  // of cluster.json
 constexpr const char* kSmallCacheFlags[] = {"--cache-mb", "256"};
+constexpr const char* kSmallBufferFlags[] = {"--map-buffer-mb", "64"};
 constexpr int kPeerPortsAhead = 100;
 constexpr std::uint16_t kSentinelPort = 26379;
 constexpr int kAnswerMs = 1'000;
@@ -347,8 +348,9 @@ absl::Status DevCluster::Start(DevNode& node) {
   std::vector<std::string> command = CommandOf(node, "run");
   for (std::string& word : GrpcFlagsOf(node)) command.push_back(std::move(word));
   for (std::string& word : SentinelFlagsOf(node)) command.push_back(std::move(word));
-  // The automatic size is meant for one node on a machine.
+  // The automatic sizes are meant for one node on a machine.
   if (std::getenv("QUORATE_CACHE_MB") == nullptr) command.append_range(kSmallCacheFlags);
+  if (std::getenv("QUORATE_MAP_BUFFER_MB") == nullptr) command.append_range(kSmallBufferFlags);
   node.process = Launch(command, LogOf(node));
   return node.process > 0 ? absl::OkStatus()
                           : absl::UnavailableError("cannot start a process for the node");
