@@ -54,6 +54,7 @@ bool MatchesGlobWithin(std::string_view pattern, std::string_view text, std::uin
   while (steps > 0) {
     const std::size_t before = at;
     const bool is_star = at < pattern.size() && pattern[at] == '*';
+    if (is_star && at + 1 == pattern.size()) return true;
     if (!is_star && in_text == text.size()) return at == pattern.size();
     const bool is_match = !is_star && at < pattern.size() &&
                           MatchesOne(pattern, at, Folded(text[in_text], letters), letters);

@@ -166,7 +166,8 @@ absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std
     const auto add = [&page](const PackedRow& row) {
       page.rows.push_back({std::string(row.key()), std::string(row.value().value_or(""))});
     };
-    if (const std::optional<bool> more = VisitCachedPage(from, *to, limit, add)) {
+    if (const std::optional<bool> more =
+            VisitCachedPage(from, *to, limit, &RowCache::Expect, add)) {
       page.more = *more;
       return page;
     }
@@ -186,14 +187,14 @@ absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std
 
 // Rows lie anywhere in memory, so they are prefetched in batches. These grow, because many scans need only a few.
 bool BufferedKv::ForEachKnownKey(
-    std::string_view from, std::string_view to,
+    std::string_view from, std::string_view to, ExpectRows expect,
     absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const {
   constexpr std::size_t kMaxBatch = 64;
   absl::InlinedVector<std::string_view, kMaxBatch> keys;
   std::size_t batch = 4;
   bool continues = true;
   const auto visit_batch = [&] {
-    const std::span<const std::uint32_t> hashes = cache_.Expect(keys);
+    const std::span<const std::uint32_t> hashes = (cache_.*expect)(keys);
     for (std::size_t i = 0; i < keys.size() && continues; ++i)
       continues = visit(keys[i], hashes[i]);
     keys.clear();
@@ -208,34 +209,36 @@ bool BufferedKv::ForEachKnownKey(
 }
 
 void BufferedKv::LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const {
-  ForEachKnownKey(from, to, [&](std::string_view key, std::uint32_t hash) {
-    PackedRow* const row = cache_.Find(key, hash);
-    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
-    if (!value) return false;
-    bool is_verified = row->is_verified;
-    const bool continues = visit(key, *value, is_verified);
-    row->is_verified = is_verified;
-    return continues;
-  });
+  ForEachKnownKey(from, to, &RowCache::ExpectHeaders,
+                  [&](std::string_view key, std::uint32_t hash) {
+                    PackedRow* const row = cache_.Find(key, hash);
+                    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
+                    if (!value) return false;
+                    bool is_verified = row->is_verified;
+                    const bool continues = visit(key, *value, is_verified);
+                    row->is_verified = is_verified;
+                    return continues;
+                  });
 }
 
 std::optional<bool> BufferedKv::VisitCachedPage(
-    std::string_view from, std::string_view to, KvLimit limit,
+    std::string_view from, std::string_view to, KvLimit limit, ExpectRows expect,
     absl::FunctionRef<void(const PackedRow&)> visit) const {
   KvLimit page;
   bool has_rows = true;
   bool more = false;
-  const bool is_known = ForEachKnownKey(from, to, [&](std::string_view key, std::uint32_t hash) {
-    more = page.rows == limit.rows || (page.rows > 0 && page.bytes >= limit.bytes);
-    if (more) return false;
-    const PackedRow* const row = cache_.Find(key, hash);
-    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
-    has_rows = value.has_value();
-    if (!value) return false;
-    page = {page.rows + 1, page.bytes + key.size() + value->size()};
-    visit(*row);
-    return true;
-  });
+  const bool is_known =
+      ForEachKnownKey(from, to, expect, [&](std::string_view key, std::uint32_t hash) {
+        more = page.rows == limit.rows || (page.rows > 0 && page.bytes >= limit.bytes);
+        if (more) return false;
+        const PackedRow* const row = cache_.Find(key, hash);
+        const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
+        has_rows = value.has_value();
+        if (!value) return false;
+        page = {page.rows + 1, page.bytes + key.size() + value->size()};
+        visit(*row);
+        return true;
+      });
   SOMETIMES(is_known && has_rows && page.rows > 0, "buffer.scan_from_cache");
   return is_known && has_rows ? std::optional(more) : std::nullopt;
 }

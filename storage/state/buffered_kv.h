@@ -55,7 +55,9 @@ class BufferedKv final : public Kv {
   RowCache& cache() { return cache_; }
   // Whether that scan would need no disk.
   bool CachesPage(std::string_view from, std::string_view to, KvLimit limit) const {
-    return VisitCachedPage(from, to, limit, [](const PackedRow& /*row*/) {}).has_value();
+    if (cache_.has_all_values() && known_.CoversPage(from, to, limit.rows)) return true;
+    const auto ignore = [](const PackedRow& /*row*/) {};
+    return VisitCachedPage(from, to, limit, &RowCache::ExpectHeaders, ignore).has_value();
   }
   // How much the load of a short range should read, so that its neighbours need none; nullopt: the cache has no space for them.
   std::optional<KvLimit> SegmentToLoad() const;
@@ -96,11 +98,13 @@ class BufferedKv final : public Kv {
   template <class T>
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
+  using ExpectRows = decltype(&RowCache::Expect);
   // As `KnownRanges::ForEach`, with the hash of each key.
-  bool ForEachKnownKey(std::string_view from, std::string_view to,
+  bool ForEachKnownKey(std::string_view from, std::string_view to, ExpectRows expect,
                        absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const;
   // Returns `KvPage::more`; nullopt if the page needs the disk, whatever it has visited.
   std::optional<bool> VisitCachedPage(std::string_view from, std::string_view to, KvLimit limit,
+                                      ExpectRows expect,
                                       absl::FunctionRef<void(const PackedRow&)> visit) const;
   void CachePage(const KvDeleteRange& range, std::span<const KvRow> rows) const;
   WriteLayers LayersNow() const;

@@ -37,10 +37,21 @@ bool KnownRanges::ForEach(std::string_view from, std::string_view to,
     if (next == segments_.end() || next->first > from) return false;
     Segment& segment = next->second;
     segment.used_at = scanned_;
+    const bool is_last = to < segment.to;
     for (auto key = segment.keys.lower_bound(from); key != segment.keys.end(); ++key) {
-      if (*key >= to || !visit(*key)) return true;
+      if ((is_last && *key >= to) || !visit(*key)) return true;
     }
     from = segment.to;
+  }
+  return true;
+}
+
+bool KnownRanges::CoversPage(std::string_view from, std::string_view to, std::size_t keys) {
+  std::size_t counted = 0;
+  for (auto next = FirstAfter(from); from < to && counted <= keys; ++next) {
+    if (next == segments_.end() || next->first > from) return false;
+    if (next->first == from) counted += next->second.keys.size();
+    from = next->second.to;
   }
   return true;
 }

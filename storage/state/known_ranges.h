@@ -32,6 +32,8 @@ class KnownRanges {
   // Visits the keys with from <= key < to in order, until `visit` returns false. Returns false if it has reached an unknown range first.
   bool ForEach(std::string_view from, std::string_view to,
                absl::FunctionRef<bool(std::string_view key)> visit);
+  // Whether the range is known as far as a page of so many keys needs. It reads no key, so it may say false too early.
+  bool CoversPage(std::string_view from, std::string_view to, std::size_t keys);
   // `rows`: all that are present in the range. Returns false if there is no space, so that the range is not known.
   bool Add(const KvDeleteRange& range, std::span<const KvRow> rows, std::size_t max_weight);
   // Whether a full segment with rows of this total size would fit without replacing another.

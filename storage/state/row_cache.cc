@@ -27,14 +27,28 @@ void RowCache::SetMaxBytes(std::size_t max_bytes) {
   summaries_.SetMaxBytes(max_bytes / 3 * 2);
 }
 
-// A lookup misses the processor's caches twice in a row: in the index, and in the row. The processor can wait for only a few
-// misses at once, so the rows are requested one at a time, between the work on earlier ones.
-std::span<const std::uint32_t> RowCache::Expect(std::span<const std::string_view> keys) {
+void RowCache::PrefetchSlots(std::span<const std::string_view> keys) {
   if (expected_.capacity() > kKeptHashes) expected_ = std::vector<std::uint32_t>();
   expected_.clear();
   for (const std::string_view key : keys) index_.Prefetch(expected_.emplace_back(HashOfKey(key)));
+}
+
+// A lookup misses the processor's caches twice in a row: in the index, and in the row. The processor can wait for only a few
+// misses at once, so the rows are requested one at a time, between the work on earlier ones.
+std::span<const std::uint32_t> RowCache::Expect(std::span<const std::string_view> keys) {
+  PrefetchSlots(keys);
   for (next_expected_ = 0; next_expected_ < std::min(kRowsAhead, keys.size()); ++next_expected_)
     index_.PrefetchRow(expected_[next_expected_]);
+  return expected_;
+}
+
+std::span<const std::uint32_t> RowCache::ExpectHeaders(std::span<const std::string_view> keys) {
+  constexpr std::size_t kValueHeaderBytes = 16;
+  PrefetchSlots(keys);
+  for (next_expected_ = 0; next_expected_ < keys.size(); ++next_expected_) {
+    index_.PrefetchRow(expected_[next_expected_],
+                       sizeof(PackedRow) + keys[next_expected_].size() + kValueHeaderBytes);
+  }
   return expected_;
 }
 
@@ -207,6 +221,7 @@ std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
 
 void RowCache::EvictRow(PackedRow& row) {
   index_.Erase(row);
+  if (row.value()) has_all_values_ = false;
   if (row.layer == 0) return;
   last_evicted_layer_ = std::max(last_evicted_layer_, row.layer);
   summary_.clear();

@@ -51,6 +51,9 @@ class RowCache {
   // The newest write layer from which a row has been evicted; 0 if there is none.
   std::uint32_t last_evicted_layer() const { return last_evicted_layer_; }
 
+  // Whether it still has every value that it was given, unless that was replaced or deleted.
+  bool has_all_values() const { return has_all_values_; }
+
   // As `Find`, but it does not count as a use.
   PackedRow* Peek(std::string_view key, std::uint32_t hash) const {
     PackedRow* const row = index_.Find(key, hash);
@@ -72,6 +75,8 @@ class RowCache {
   // The next calls of `Find` are probably for these keys, in order. Each then loads a later row into the processor's caches.
   // Returns their hashes, which are valid until the next call.
   std::span<const std::uint32_t> Expect(std::span<const std::string_view> keys);
+  // As `Expect`, for a few dozen rows of whose values only the first bytes are read.
+  std::span<const std::uint32_t> ExpectHeaders(std::span<const std::string_view> keys);
   // As `Expect`. Returns the keys of which not enough is cached. A large cache may leave out one whose hash is that of a cached key.
   std::vector<std::string_view> Prefetch(std::span<const std::string_view> keys, ReadNeed need);
 
@@ -94,6 +99,7 @@ class RowCache {
   bool IsErased(const PackedRow& row) const {
     return !erased_.empty() && erased_.LastCovering(row.key()) > row.erasures;
   }
+  void PrefetchSlots(std::span<const std::string_view> keys);
   void AddToIndex(PackedRow& row);
   bool IsOverBudget() const;
   bool IsMostlyDead() const;
@@ -121,6 +127,7 @@ class RowCache {
   std::size_t freed_bytes_ = 0;
   std::size_t compacted_bytes_ = 0;  // beyond the share of the rows that were added
   std::uint32_t last_evicted_layer_ = 0;
+  bool has_all_values_ = true;
   ErasedRanges erased_;
   std::vector<std::weak_ptr<RowChunk>> next_sweep_;  // all chunks, as of the last range delete
   std::uint32_t sweeping_erasures_ = 0;              // that the running sweep covers

@@ -34,11 +34,11 @@ class RowIndexShard {
   bool Contains(std::uint32_t hash) const { return FirstSlotWith(hash).row != nullptr; }
   // These load into the processor's caches the key's slot, and the start of what is most likely its row.
   void Prefetch(std::uint32_t hash) const { PrefetchLine(&slots_[hash & mask()]); }
-  void PrefetchRow(std::uint32_t hash) const {
+  void PrefetchRow(std::uint32_t hash, std::size_t max_bytes) const {
     const Slot& slot = FirstSlotWith(hash);
     if (slot.row == nullptr) return;
     const char* const row = reinterpret_cast<const char*>(slot.row);
-    const std::size_t bytes = std::min<std::size_t>(slot.footprint, kPrefetchedRowBytes);
+    const std::size_t bytes = std::min<std::size_t>(slot.footprint, max_bytes);
     for (std::size_t at = 0; at < bytes; at += kCacheLineBytes) PrefetchLine(row + at);
     PrefetchLine(row + bytes - 1);
   }
@@ -81,7 +81,6 @@ class RowIndexShard {
  private:
   static constexpr std::size_t kMinSlots = 8;
   static constexpr std::size_t kCacheLineBytes = 64;
-  static constexpr std::size_t kPrefetchedRowBytes = 512;  // the processor detects the rest
   static constexpr std::size_t kMaxFootprint = (std::size_t{1} << 31) - 1;
   struct Slot {
     PackedRow* row = nullptr;
@@ -132,7 +131,10 @@ class RowIndex {
     return shards_[ShardOf(hash)].Find(key, hash);
   }
   bool Contains(std::uint32_t hash) const { return shards_[ShardOf(hash)].Contains(hash); }
-  void PrefetchRow(std::uint32_t hash) const { shards_[ShardOf(hash)].PrefetchRow(hash); }
+  // The processor detects that the rest of a longer row is read.
+  void PrefetchRow(std::uint32_t hash, std::size_t max_bytes = 512) const {
+    shards_[ShardOf(hash)].PrefetchRow(hash, max_bytes);
+  }
   void Prefetch(std::uint32_t hash) const { shards_[ShardOf(hash)].Prefetch(hash); }
   void Insert(PackedRow& row) { Change<&RowIndexShard::Insert>(row); }
   void Erase(PackedRow& row) { Change<&RowIndexShard::Erase>(row); }
