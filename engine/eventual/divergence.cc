@@ -39,7 +39,7 @@ NodeSet OutvotedReplicas(const std::vector<ReplicaRows>& replicas, std::size_t m
 // This node, and the peers whose last digest was of the same entries. Empty while this node is merging.
 std::vector<ReplicaRows> ComparableReplicas(const EraCore& core, NodeId rows_of) {
   const std::optional<Digest>& rows = core.state.rows();
-  if (!rows || !IsSettled(core)) return {};
+  if (!IsSettled(core)) return {};
   std::vector<ReplicaRows> replicas{{core.self, rows_of, *rows}};
   for (const PeerReport& peer : core.reports.peers()) {
     const EraHave& report = peer.last_settled;
@@ -70,6 +70,17 @@ RowsVerdict JudgeOwnRows(const EraContext& context, const EraCore& core, const E
     return RowsVerdict::kUndecided;
   SOMETIMES(true, "era.rows_confirmed");
   return RowsVerdict::kConfirmed;
+}
+
+void AssertVerdict(const EraCore& core, RowsVerdict verdict) {
+  if (verdict == RowsVerdict::kUndecided) return;
+  const bool is_confirmed = verdict == RowsVerdict::kConfirmed;
+  std::size_t supporters = is_confirmed ? 1 : 0;
+  for (const PeerReport& peer : core.reports.peers()) {
+    const EraHave& report = peer.last_settled;
+    if (report.still && (report.rows == core.state.rows()) == is_confirmed) ++supporters;
+  }
+  INVARIANT(2 * supporters > core.reports.peers().size() + 1);
 }
 
 NodeSet DivergedMembers(const EraCore& core, NodeId rows_of) {

@@ -13,6 +13,8 @@ namespace quorate {
 enum class RowsVerdict : std::uint8_t { kUndecided, kOutvoted, kConfirmed };
 // Judges this node's rows after a report that carries a digest.
 RowsVerdict JudgeOwnRows(const EraContext& context, const EraCore& core, const EraHave& report);
+// Asserts that most members bear the verdict out.
+void AssertVerdict(const EraCore& core, RowsVerdict verdict);
 
 // The members that know that they have diverged, and those that differed when they last held the same entries as this node.
 NodeSet DivergedMembers(const EraCore& core, NodeId rows_of);

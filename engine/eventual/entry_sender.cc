@@ -36,6 +36,7 @@ std::size_t SendEntries(EraContext& context, EraCore& core, NodeId to, const Ent
     message.entries.push_back(entry);
   }
   const std::size_t count = message.entries.size();
+  INVARIANT(count == 1 || bytes <= context.options.max_bytes);
   const PersistSeq write = log.WriteOf(OriginSeq(what.after.value() + count));
   context.out.tells.push_back({.to = to, .after = write, .message = std::move(message)});
   return count;
@@ -96,7 +97,7 @@ void EntrySender::Send(EraContext& context, EraCore& core, const PeerReport& rep
   REQUIRE(report.is_up);
   Peer& peer = RecordOfPeer(peers_, report.node);
   Push(context, core, report, peer);
-  if (!peer.pulls.empty()) ServePulls(context, core, report, peer);
+  ServePulls(context, core, report, peer);
 }
 
 void EntrySender::Push(EraContext& context, EraCore& core, const PeerReport& report, Peer& peer) {
@@ -110,6 +111,11 @@ void EntrySender::Push(EraContext& context, EraCore& core, const PeerReport& rep
         SendEntries(context, core, peer.node,
                     {.origin = core.logs.own(), .after = window.sent(), .max_entries = capacity});
     if (count == 0) return;
+    const OriginSeq acknowledged = std::min(held, window.sent());
+    INVARIANT(window.sent().value() - acknowledged.value() + count <=
+              context.options.max_in_flight);
+    INVARIANT(log.BytesAfter(acknowledged) - log.BytesAfter(window.sent()) <
+              context.options.max_in_flight_bytes);
     window.OnSent(context.now, OriginSeq(window.sent().value() + count));
   }
 }

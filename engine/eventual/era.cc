@@ -214,6 +214,7 @@ void Era::OnReport(EraContext& context, const PeerReport& peer, const EraHave& r
   if (core_.gate.IsOutOfReach(core_.logs, report)) context.out.needs_state = true;
   if (report.still && core_.forks.empty()) {
     const RowsVerdict verdict = JudgeOwnRows(context, core_, report);
+    AssertVerdict(core_, verdict);
     if (verdict == RowsVerdict::kOutvoted) OnDiverged(context);
     if (verdict == RowsVerdict::kConfirmed) context.out.confirmed = true;
   }

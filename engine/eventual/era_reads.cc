@@ -57,6 +57,7 @@ void EraReads::Serve(EraContext& context, const EraCore& core) {
     Read& read = found->second;
     INVARIANT(read.stage != Stage::kQueried);
     if (read.stage == Stage::kAwaitsQuorum || !merged.Covers(read.asked.seen)) return false;
+    INVARIANT(read.asked.seen.seal() <= merged.seal());  // sealed logs are not listed
     read.stage = Stage::kQueried;
     context.out.queries.push_back(
         {request, std::move(read.asked.query), core.fence.read_time_ms()});
@@ -118,6 +119,7 @@ void EraReads::CheckQuorum(const EraContext& context, NodeId self, const Round& 
     return voter == self || Contains(round.replied, voter);
   });
   if (2 * static_cast<std::size_t>(count) <= context.voters.size()) return;
+  INVARIANT(round.replied.empty() || !context.has_stale_voters);
   for (const RequestId request : round.reads) {
     const auto found = reads_.find(request);
     if (found == reads_.end()) continue;  // it has timed out

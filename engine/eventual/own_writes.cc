@@ -27,6 +27,26 @@ void SetRefreshFloor(const LogSet& logs, std::optional<VersionVector>& floor) {
   if (floor != VersionVector() || logs.HasGap()) return;
   floor = VersionVector(logs.have().sealed());
   for (const auto& [origin, log] : logs.all()) floor->Raise(origin, log.durable());
+  INVARIANT(logs.durable().Covers(*floor));
+}
+
+// Before a write with more than one copy is acknowledged. A peer may have been restored since it reported over an earlier link.
+void AssertCopiesExist(const EraContext& context, const EraCore& core, OriginSeq seq,
+                       Copies copies) {
+  NodeSet holders;
+  if (seq <= core.logs.own_log().durable()) Insert(holders, core.self);
+  for (const PeerReport& peer : core.reports.peers()) {
+    if (!peer.has_reported || !peer.have.Holds({core.logs.own(), seq})) continue;
+    if (!context.has_stale_voters) Insert(holders, peer.node);
+  }
+  const auto voters = static_cast<std::size_t>(
+      std::ranges::count_if(holders, [&](NodeId node) { return Contains(context.voters, node); }));
+  if (copies == kAllCopies) {
+    INVARIANT(holders.size() == core.reports.peers().size() + 1);
+  } else {
+    INVARIANT(voters >=
+              (copies == kQuorumOfCopies ? context.voters.size() / 2 + 1 : copies.value()));
+  }
 }
 
 // How much of the own log is durable on the replicas.
@@ -144,7 +164,9 @@ bool OwnWrites::MayRefresh(const EraContext& context, const LogSet& logs,
 void OwnWrites::Prepare(EraContext& context, HybridClock& clock, const EraWrite& write) {
   const std::optional<Stamp> stamp =
       clock.Issue(context.date, context.options.clock, context.date_lag);
-  if (!stamp) return Refuse(context, write.request, EraRefusal::kClock);
+  INVARIANT(stamp.has_value());
+  INVARIANT(context.verified || context.now >= verified_by_);
+  INVARIANT(!write.refresh_floor || context.may_skip);
   INVARIANT(started_.empty() || started_.back().stamp < *stamp);
   started_.push_back({.request = write.request,
                       .copies = write.copies,
@@ -189,8 +211,9 @@ void OwnWrites::Acknowledge(EraContext& context, const EraCore& core) {
     const OwnLogCopies copies(context, core);
     for (Write& write : started_) {
       if (write.seq == OriginSeq() || write.seq > copies.HeldAnywhere()) break;
-      if (write.stage == Stage::kLogged && write.seq <= copies.HeldBy(write.copies))
-        Reply(context, core, write, EraRefusal::kNone);
+      if (write.stage != Stage::kLogged || write.seq > copies.HeldBy(write.copies)) continue;
+      if (write.copies != kOneCopy) AssertCopiesExist(context, core, write.seq, write.copies);
+      Reply(context, core, write, EraRefusal::kNone);
     }
   }
   while (!deadlines_.empty() && deadlines_.begin()->first <= context.now) {

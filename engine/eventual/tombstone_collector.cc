@@ -117,6 +117,8 @@ Collect TombstoneCollector::PastRefreshes(const EraContext& context, const EraCo
   if (!candidate_ || (latest && has_spread(*latest))) candidate_ = latest;
   if (!candidate_ || !has_spread(*candidate_))
     return {.era = core.era, .upto = Stamp(), .needs = {}};
+  INVARIANT(candidate_->members_epoch == context.members_epoch);
+  INVARIANT(candidate_->writers == stable.named);
   stable.upto = std::min(stable.upto, candidate_->upto);
   stable.needs.Join(candidate_->refreshes);
   candidate_ = latest;

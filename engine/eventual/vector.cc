@@ -77,6 +77,7 @@ void VersionVector::Resolve(const VersionVector& known) {
 
 void VersionVector::TakeTableOf(const VersionVector& other) {
   if (other.table_index() <= table_index()) return;
+  INVARIANT(other.table_index() <= seal_);  // or the vector would claim entries that it lacks
   sealed_ = other.sealed_;
   at_.erase(
       std::remove_if(at_.begin(), at_.end(),

@@ -21,6 +21,8 @@ void ForgetOldCuts(LateState& state, std::uint32_t current_era, const KvLimits& 
     const std::uint32_t later_ended = (current_era - 1 - era) / 2;
     if (std::cmp_greater_equal(later_ended - later_open, limits.max_late_eras))
       state.table.Erase(era);
+    INVARIANT(state.Remembers(era) || one.first.second != NodeId() ||
+              era + 2 * limits.max_late_eras < current_era);
   }
 }
 

@@ -45,12 +45,17 @@ bool HoldsEntriesOfDebt(const LateLogs& late, const Raft& raft, std::uint32_t er
 
 }  // namespace
 
-bool LateDrain::Window::IsFull(const Options& options) const {
+LateDrain::SentPage LateDrain::Window::Sum() const {
   SentPage sum;
   for (const SentPage& page : sent) {
     sum.bytes += page.bytes;
     sum.writes += page.writes;
   }
+  return sum;
+}
+
+bool LateDrain::Window::IsFull(const Options& options) const {
+  const SentPage sum = Sum();
   // The leader decides the smallest window in about this time. More would only delay the writes of its clients.
   constexpr Duration kTimePerWindow = Milliseconds(3);
   const std::size_t factor = std::min(
@@ -60,6 +65,14 @@ bool LateDrain::Window::IsFull(const Options& options) const {
       std::max(options.late_window_bytes,
                std::min(factor * options.late_window_bytes, options.max_inflight_bytes));
   return sum.bytes >= max_bytes || sum.writes >= factor * options.late_window_writes;
+}
+
+// For one more page, whatever the round trip.
+void LateDrain::Window::AssertHasRoom(const Options& options) const {
+  REQUIRE(!IsFull(options));
+  const SentPage sum = Sum();
+  INVARIANT(sum.bytes < std::max(options.late_window_bytes, options.max_inflight_bytes));
+  INVARIANT(sum.writes < options.max_late_window_factor * options.late_window_writes);
 }
 
 void LateDrain::Drain::Restart() {
@@ -118,6 +131,7 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
   const OriginPlace& last = late.log.last();
   const bool is_fallback = IsFallbackLog(raft, id);
   const bool is_open = raft.late().IsOpen(id.era);
+  const OriginSeq decided_before = late.decided.seq;
   context.late.SetChecked(id, true);
   // A copy may simply be short. Timestamps ascend within a log, so one that is short and later has forked.
   const OriginPlace shared = AppliedCursor(raft, id, NodeId());
@@ -125,6 +139,8 @@ void LateDrain::FollowCursor(ReplicaContext& context, const LateLogId& id, Drain
       (last.seq < shared.seq && last.stamp < shared.stamp && MayBeShortCopy(context, id)) ||
       (!is_fallback && !raft.late().Remembers(id.era)))
     context.late.SetDecided(id, last);
+  // Only this node holds a fallback log, so only a verdict lets it drop an entry.
+  INVARIANT(!is_fallback || late.decided.seq <= std::max(shared.seq, decided_before));
   if (late.pending() == 0) {
     drain.cursors.erase(id);
     return;
@@ -249,7 +265,7 @@ void LateDrain::Submit(ReplicaContext& context, Raft& raft, Drain& drain) {
 void LateDrain::SendPage(ReplicaContext& context, Raft& raft, Drain& drain, LatePage page) {
   Window& window = drain.window;
   const Cursor& cursor = drain.cursors.at(window.id);
-  REQUIRE(!window.IsFull(context.step.options));
+  window.AssertHasRoom(context.step.options);
   const OriginLog& log = context.late.logs().at(window.id).log;
   REQUIRE(page.end.seq <= log.durable());
   INVARIANT(cursor.branch == NodeId() || cursor.branch == context.self());

@@ -54,7 +54,9 @@ class LateDrain {
     std::optional<Duration> round_trip = {};  // the shortest time from a page to its verdicts
 
     bool is_idle() const { return sent.empty() && !reader.is_reading() && !next; }
+    SentPage Sum() const;  // of the bytes and writes in `sent`
     bool IsFull(const Options& options) const;
+    void AssertHasRoom(const Options& options) const;
   };
   struct Drain {
     std::map<LateLogId, Cursor> cursors;

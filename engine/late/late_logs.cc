@@ -143,12 +143,14 @@ void LateLogs::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) 
     if (!groups_.contains(one.group)) continue;
     const Raft& raft = context.groups.at(one.group);
     if (one.generation == raft.log().start().generation && !raft.replays())
-      Delete(context, raft, one.applied);
+      Delete(context, raft, one);
   }
 }
 
-void LateLogs::Delete(ReplicaContext& context, const Raft& raft, Index flushed) {
+void LateLogs::Delete(ReplicaContext& context, const Raft& raft, const FlushedGroup& state) {
   REQUIRE(!raft.replays());
+  REQUIRE(state.generation == raft.log().start().generation);  // another one may never be used
+  const Index flushed = state.applied;
   const GroupId group = raft.group();
   Outbox& out = context.step.out;
   std::map<std::uint32_t, HeldEra>& eras = groups_.at(group).eras;

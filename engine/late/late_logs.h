@@ -79,7 +79,7 @@ class LateLogs {
     bool awaits_flush = false;
   };
 
-  void Delete(ReplicaContext& context, const Raft& raft, Index flushed);
+  void Delete(ReplicaContext& context, const Raft& raft, const FlushedGroup& state);
 
   std::map<LateLogId, LateLog> logs_;
   std::map<GroupId, HeldGroup> groups_;

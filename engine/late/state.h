@@ -112,7 +112,7 @@ struct LateState {
   }
   NodeSet Debtors() const;  // of all eras
   // Whether any era is open. Only then do deletes leave markers or raise the floor.
-  bool is_open() const { return fallback.is_allowed || (!eras.empty() && !Debtors().empty()); }
+  bool is_open() const { return fallback.is_allowed || !Debtors().empty(); }
   // It blocks a switch without a member and fallback, but never a drain.
   bool IsFull(const KvLimits& limits) const;
   // Whether the namespace has never used late writes.

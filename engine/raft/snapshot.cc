@@ -535,6 +535,7 @@ void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& 
 }
 
 void Raft::ConfirmRows(StepContext& context) {
+  REQUIRE(rows_of_ != NodeId());
   rows_of_ = NodeId();
   LogStart start = log_.start();
   start.rows_of = rows_of_;

@@ -129,6 +129,7 @@ void DigestExchange::Judge(StepContext& context, Raft& raft, Group& group, Index
       context.out.events.touched.push_back(raft.group());
       return;
     case DigestTally::Verdict::kDiverged:
+      INVARIANT(group.tally.CountDiffering(index) >= 2);  // one replica never outvotes another
       SOMETIMES(true, "digest.replica_diverged");
       SOMETIMES(raft.leads(), "digest.leader_diverged");
       return raft.DiscardState(context, StateFault::kDiverged);

@@ -1,5 +1,7 @@
 #include "engine/replica/digest_tally.h"
 
+#include <algorithm>
+
 namespace quorate {
 
 void DigestTally::Add(NodeId member, Index index, Sample sample) {
@@ -56,6 +58,14 @@ bool DigestTally::Agrees(NodeId member, Index index) const {
   const std::optional<Sample> own = Find(self_, index);
   const std::optional<Sample> other = Find(member, index);
   return own && other && own->digest == other->digest;
+}
+
+std::size_t DigestTally::CountDiffering(Index index) const {
+  const std::optional<Sample> own = Find(self_, index);
+  return static_cast<std::size_t>(std::ranges::count_if(members_, [&](const auto& member) {
+    const std::optional<Sample> other = Find(member.first, index);
+    return own && other && own->digest != other->digest;
+  }));
 }
 
 NodeSet DigestTally::Disagreeing(const Configuration& members) const {

@@ -39,6 +39,8 @@ class DigestTally {
   Verdict Compare(const Configuration& members, Index index);
   // Whether `member` has reported this replica's digest at `index`.
   bool Agrees(NodeId member, Index index) const;
+  // The members whose digest at that index is known to differ from this replica's.
+  std::size_t CountDiffering(Index index) const;
   // The members whose digest differed from this replica's at the last index where both were known.
   NodeSet Disagreeing(const Configuration& members) const;
 

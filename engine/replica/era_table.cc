@@ -133,7 +133,12 @@ void EraTable::Touch(EraKey key) {
 void EraTable::Finish(ReplicaContext& context, EraSlot& slot) {
   for (const PeerReport& peer : slot.era.reports().peers())
     INVARIANT(peer.is_up == (context.step.peers.SessionOf(peer.node) != LinkSession()));
+  const std::uint64_t read_time_ms = slot.era.fence().read_time_ms();
+  const bool may_be_fenced =
+      slot.era.fence().is_fenced() || context.groups.at(slot.group).replays();
   Run(context, slot, [](Era& era, EraContext& in) { era.Finish(in); });
+  // The next era could otherwise show a key that this node has hidden as expired.
+  INVARIANT(!may_be_fenced || slot.era.fence().read_time_ms() == read_time_ms);
   wakeup_ = std::min(wakeup_, slot.era.NextWakeup());
 }
 
@@ -171,7 +176,7 @@ void EraTable::SetPeers(ReplicaContext& context, EraSlot& slot, const NodeSet& m
   Run(context, slot, [&](Era& era, EraContext& in) {
     era.OnMembers(in);
     for (const PeerLink& link : context.step.peers.links()) {
-      const bool is_new = Contains(in.members, link.node) && !Contains(before, link.node);
+      const bool is_new = !Contains(before, link.node);
       if (is_new && link.session != LinkSession()) era.OnLinkUp(in, link.node);
     }
   });

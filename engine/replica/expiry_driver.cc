@@ -71,6 +71,8 @@ MonoTime ExpiryDriver::DriveGroup(ReplicaContext& context, GroupId group) const 
   // An unverified time may be far ahead, and an expiry cannot be undone.
   if (!step.clock.verified()) return now + kExpiryRecheck;
   const Expire expire{MillisOf(date), raft->late().is_open()};
+  INVARIANT(IsOver(next, MillisOf(date)));
+  INVARIANT(raft->leads() && raft->mode().mode == Mode::kStrong);
   raft->ProposeOwn(step, EntryKind::kExpire, Payload(Encode(expire)));
   return now + kExpiryRecheck;
 }

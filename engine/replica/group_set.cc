@@ -100,7 +100,7 @@ void GroupSet::EndStep() {
     wakeup_ = std::min(wakeup_, raft->next_wakeup());
     if (raft->leads() && raft->leadership()->view) {
       sending_.insert(group);
-    } else if (!sending_.empty()) {
+    } else {
       sending_.erase(group);
     }
   }

@@ -135,7 +135,7 @@ void Heartbeater::SendHeartbeats(ReplicaContext& context) {
   StepContext& step = context.step;
   std::vector<GroupId>& wanted = step.out.events.heartbeat_wanted;
   const bool leads = !active_.empty() || sleepers_.Leads();
-  if (leads && heartbeat_at_ == kNever) heartbeat_at_ = step.now.mono + step.options.heartbeat;
+  if (heartbeat_at_ == kNever) heartbeat_at_ = step.now.mono + step.options.heartbeat;
   if (!leads) heartbeat_at_ = kNever;
   const bool all = std::exchange(is_due_, false);
   if (!all && wanted.empty()) return;

@@ -25,6 +25,18 @@ bool KeepsLogForLagging(const StepContext& step, const Raft& raft) {
   return needed + Count(step.options.log_keep) < raft.applied();
 }
 
+// Rebalancing is optional, so it must never be what interrupts a group.
+void AssertTransferIsHarmless(const StepContext& step, const Raft& raft, NodeId target) {
+  INVARIANT(step.options.rebalance_every != Duration());
+  INVARIANT(raft.group() != kSystemGroup && !raft.is_pinned());
+  INVARIANT(raft.MaySwitchMode() && raft.mode().phase == Phase::kSteady);
+  INVARIANT(!raft.leadership()->view);
+  const Progress& peer = *raft.progress(target);
+  INVARIANT(peer.match != Index() && peer.next > raft.log().last().index);
+  INVARIANT(raft.asleep() || step.now.mono - peer.last_contact < step.options.election_timeout_min);
+  INVARIANT(step.peers.DiskOf(target) == DiskCondition::kHealthy);
+}
+
 }  // namespace
 
 void LeaderBalancer::OnLinkUp(const StepContext& step, NodeId peer, BootNumber boot) {
@@ -118,7 +130,9 @@ void LeaderBalancer::Balance(ReplicaContext& context, Mode mode) {
       target = peer.node;
       fewest = theirs;
     }
-    if (own - fewest < kMinDifference || !raft.StartTransfer(context.step, target)) continue;
+    if (own - fewest < kMinDifference) continue;
+    AssertTransferIsHarmless(context.step, raft, target);
+    if (!raft.StartTransfer(context.step, target)) continue;
     SOMETIMES(true, "transfer.for_balance");
     context.groups.Touch(id);
     --led_by[context.self()];

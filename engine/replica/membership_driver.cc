@@ -159,6 +159,18 @@ bool PlanEventualStep(const ReplicaContext& context, const Raft& raft,
   return true;
 }
 
+// A member that joins or leaves the voters has reported in this configuration, so none of its writes is unknown.
+void AssertChangedMembersHaveReported(const ReplicaContext& context, const EraSlot& slot,
+                                      const Raft& raft, const ChangeConfiguration& change) {
+  const Configuration& now = raft.configuration();
+  INVARIANT(slot.members_epoch == now.epoch);
+  for (const MemberChange& one : change.changes) {
+    const bool is_unchanged = one.kind == ChangeKind::kAddVoter && now.IsVoter(one.node);
+    if (is_unchanged || IsPermanentlyLost(context, raft, one.node)) continue;
+    INVARIANT(HeldTogether(slot.era.core(), {one.node}, now.epoch).has_value());
+  }
+}
+
 NodeSet VotersAfter(const Configuration& now, const ChangeConfiguration& change) {
   NodeSet voters = now.incoming;
   for (const MemberChange& one : change.changes) {
@@ -244,6 +256,8 @@ void MembershipDriver::DriveGroup(ReplicaContext& context, const EraTable& eras,
     ChangeStrong(context, raft, std::move(change));
   } else if (PlanEventualStep(context, raft, change) &&
              ReplicasAreReady(context, eras, raft, VotersAfter(now, change))) {
+    AssertChangedMembersHaveReported(context, *eras.Current(context.groups, raft.group()), raft,
+                                     change);
     ProposeMembers(context, raft, change);
   }
 }

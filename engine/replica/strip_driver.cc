@@ -56,6 +56,9 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, 
   const std::uint64_t written = slot->era.core().removable.count();
   if (!continues) progress.pace.StartRun(written);
   const std::uint64_t rows = progress.pace.NextRows(written, step.options.era);
+  // A switch compares the replicas' rows, which a Strip changes.
+  INVARIANT(raft->leads() && raft->mode().fence == Index());
+  INVARIANT(next_ms != 0 && next_ms <= upto_ms);
   progress.upto_ms = upto_ms;
   progress.asked_at = now;
   progress.query = step.last_port_request = Next(step.last_port_request);

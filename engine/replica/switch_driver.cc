@@ -144,6 +144,7 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, now, raft, era, own_sync_time));
     return next;
   }
+  INVARIANT(mode.fence != Index());
   next.step.kind = StepKind::kComplete;
   next.Block(GivenUp::kNotFenced, progress.NotClosed());
   // The leader's own fence counts only once it is durable, like any other member's.
@@ -265,6 +266,7 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
   Raft& raft = context.groups.at(group);
   const ModeState& mode = raft.mode();
   const MonoTime now = context.step.now.mono;
+  INVARIANT(current.fenced == (mode.fence != Index()));  // each phase has its own time
   const MonoTime until = current.since + PhaseTimeout(options, mode.phase);
   const EraSlot* slot = eras.Current(context.groups, group);
   if (slot == nullptr || !slot->era.state().is_ready()) return now < until ? until : kNever;
@@ -275,6 +277,7 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
   if (next.blockers.empty()) AssertParticipantsDecide(raft);
   if (!due) {
     const SwitchBlocker blocker = next.blockers.front();
+    INVARIANT(blocker.why == GivenUp::kAbsenteeLeads || !Contains(mode.absent, blocker.member));
     const bool away = blocker.why == GivenUp::kMemberAway;
     SOMETIMES(blocker.why == GivenUp::kMemberAhead, "mode.member_ahead_of_time");
     current.away_since = away ? std::min(current.away_since, now) : kNever;

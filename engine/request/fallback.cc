@@ -272,7 +272,8 @@ Refusal Fallback::Write(ReplicaContext& context, const ClientRequest& request,
   if (!effect) return Refusal::kTooBig;
   if (!effect->writes.empty()) {
     const std::size_t growth = log.overlay().GrowthBy(effect->writes);
-    const bool was_full = growth > 0 && bytes() + growth > limit;
+    const std::size_t bytes_before = bytes();
+    const bool was_full = growth > 0 && bytes_before + growth > limit;
     if (has_space) {
       const std::size_t slack =
           std::min(step.options.fallback_log_slack_bytes, limit / 4 / groups_.size());
@@ -284,7 +285,10 @@ Refusal Fallback::Write(ReplicaContext& context, const ClientRequest& request,
     if (!fits || logged > kMaxLogFactor * limit || log.HasTooManyLogs(context.view()))
       return Refusal::kFallbackFull;
     SOMETIMES(true, "fallback.written");
+    INVARIANT(has_space || IsAllowedOnFullDisk(OriginEntry{{}, effect->writes}));
+    const bool may_exceed_limit = log.AwaitsWrite();
     log.Append(context, effect->writes);
+    INVARIANT(may_exceed_limit || bytes() <= std::max(bytes_before, limit));
     for (const std::string_view key : effect->new_keys) log.overlay().MarkNew(key);
   }
   outcome.result = effect->reply;

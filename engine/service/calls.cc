@@ -139,10 +139,14 @@ void Calls::OnInspected(const Context& context, Ticket ticket, Call call, const 
   }
   const SwitchMode order{wanted->mode, epoch, wanted->absent, wanted->force};
   if (const std::optional<SwitchStatus> refused = WhyRefused(order, seen.outlook)) {
+    // This refusal never reaches the log. Only allowed fallback stops a forced switch.
+    INVARIANT(*refused != SwitchStatus::kAwaitsLateWrites || !order.force ||
+              seen.outlook.guards.allows_fallback);
     result.body = SwitchReply{*refused, now};
     return context.Finish(ticket, std::move(result));
   }
   call.sent = RequestIn(call.scope, RequestKind::kSwitchMode, Encode(order));
+  INVARIANT(DecodeSwitchMode(call.sent.payload.bytes()).value_or(order) == order);
   Send(context, ticket, std::move(call));
 }
 

@@ -24,6 +24,7 @@ class TimeFloor {
   }
   // Writes the time if the last write is a notice interval old.
   void Refresh(StepContext& context) {
+    REQUIRE(context.clock.verified());
     if (context.clock.ReadTimeAt(context.now.mono) >= latest_.time_ms + kRefreshMs) Write(context);
   }
   PersistSeq promised_by() const { return promised_by_; }
