@@ -29,6 +29,7 @@ void DrainRules::OnRecovered(const RecoveredGroup& group) {
 void DrainRules::OnStep(const GroupStep& step) {
   FollowWrites(step);
   CheckLateState(step);
+  CheckFallbackStart(step);
   step.Proposed([&](Index, const Entry& entry) {
     if (entry.kind == EntryKind::kLate) CheckProposal(step, entry.payload);
   });
@@ -58,6 +59,30 @@ void DrainRules::FollowWrites(const GroupStep& step) {
   for (; !unsynced_.empty() && unsynced_.front().first <= step.replica.durable_write();
        unsynced_.pop_front())
     replays_to_ = std::max(replays_to_, unsynced_.front().second);
+}
+
+// Fallback gives up linearizability, so it needs an operator's order, the policy's timer, or earlier writes that it must show.
+void DrainRules::CheckFallbackStart(const GroupStep& step) {
+  const Raft& raft = step.raft;
+  const FallbackPolicy& policy = raft.late().fallback;
+  if (!policy.is_allowed) return;
+  for (const OpenRequest* const open : step.traffic.requests)
+    was_ordered_ |= open->request.kind == RequestKind::kStartFallback;
+  const Duration wait = Milliseconds(static_cast<std::int64_t>(policy.after_ms));
+  if (wait != kNoWait && (shortest_wait_ == kNoWait || wait < shortest_wait_))
+    shortest_wait_ = wait;
+  const bool has_late_writes = step.replica.late().Pending(raft.group()).entries > 0;
+  const bool is_active =
+      step.replica.fallback().StatusOf(raft.group()).phase == FallbackPhase::kActive;
+  if (!std::exchange(was_active_, is_active) && is_active) {
+    const bool has_waited =
+        shortest_wait_ != kNoWait && step.now.mono - heard_leader_at_ >= shortest_wait_;
+    kDrainRule(step, was_ordered_ || has_late_writes || had_late_writes_ || has_waited,
+               "starts fallback without an order, and before the policy's time");
+  }
+  had_late_writes_ = has_late_writes;
+  if (raft.leads() || (!step.traffic.heartbeats.empty() && step.traffic.from == raft.leader()))
+    heard_leader_at_ = step.now.mono;
 }
 
 void DrainRules::CheckProposal(const GroupStep& step, const Payload& payload) const {

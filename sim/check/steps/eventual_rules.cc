@@ -115,6 +115,7 @@ void EventualRules::OnStep(const GroupStep& step) {
   CheckClockIsPastSeals(step);
   CheckEventualWrites(step);
   CheckEventualLimits(step);
+  CheckReplay(step);
   CheckRefreshFloor(step);
   step.ReceivedInEra<EraEntries>(
       [&](const EraEntries& entries) { CheckPeerHoldsWhatIsCounted(step, entries); });
@@ -145,6 +146,15 @@ void EventualRules::TrackMembers(const GroupStep& step) {
     if (members_.IsMember(from) && (!report.tips.empty() || epochs_.contains(from)))
       epochs_[from] = report.members;
   });
+}
+
+// Few reads arrive in the moment after a start, so this does not wait for one.
+void EventualRules::CheckReplay(const GroupStep& step) {
+  const Era& era = *step.era;
+  if (!era.state().MayServe() || std::exchange(has_served_, true) || shown_.era != era.era())
+    return;
+  kEventualRule(step, step.Expand(era.logs().merged()).Covers(shown_.seen),
+                "serves before it has merged the entries that it had before its restart");
 }
 
 // A collection relies on each report, and waits for as long as a floor lacks stable entries.

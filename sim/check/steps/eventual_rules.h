@@ -20,6 +20,7 @@ class EventualRules {
 
   void TrackMembers(const GroupStep& step);
   void TrackRounds(const GroupStep& step);
+  void CheckReplay(const GroupStep& step);
   void CheckRefreshFloor(const GroupStep& step);
   void CheckQuorumWrite(const GroupStep& step) const;
   void CheckRead(const GroupStep& step, const OpenRequest& read, const Token& shown);
@@ -34,6 +35,7 @@ class EventualRules {
   VersionVector refresh_floor_;  // that all refreshes have seen, by the last report
   // By the last read of this state or of those that it has replaced. At first: what it may have shown before the boot.
   Token shown_;
+  bool has_served_ = false;  // in this boot
 };
 
 }  // namespace quorate::sim

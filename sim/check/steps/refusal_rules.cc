@@ -1,5 +1,6 @@
 #include "sim/check/steps/refusal_rules.h"
 
+#include "engine/full_disk.h"
 #include "engine/kv/txn.h"
 
 namespace quorate::sim {
@@ -37,6 +38,15 @@ bool MayBeBehind(const GroupStep& step, const OpenRequest& open) {
   return token.era == step.era->era() && !step.era->logs().merged().Covers(token.seen);
 }
 
+// With a wide margin, because the size of a write's rows is not known here.
+bool MayFallbackBeFull(const GroupStep& step) {
+  const Options& options = step.options();
+  const std::uint64_t used =
+      step.replica.fallback().bytes() + step.replica.late().Pending(step.raft.group()).bytes;
+  return used + options.kv.max_txn_bytes > options.max_fallback_bytes / 2 ||
+         step.replica.late().IdsOf(step.raft.group()).size() >= options.era.max_own_logs;
+}
+
 bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
   const Raft& raft = step.raft;
   const Era* const era = step.era;
@@ -48,6 +58,10 @@ bool HasCause(const GroupStep& step, const OpenRequest& open, Refusal refusal) {
     return open.request.kind > RequestKind::kStaleRead || MayBeBehind(step, open);
   if (refusal == Refusal::kNoLeader) return raft.leader() == NodeId();
   if (refusal == Refusal::kSwitching) return raft.mode().phase > quorate::Phase::kPredrain;
+  if (refusal == Refusal::kFallbackFull) return MayFallbackBeFull(step);
+  if (refusal == Refusal::kNoSpace && open.request.kind == RequestKind::kFallbackWrite)
+    return step.replica.space() != Space::kEnough &&
+           !CommandOnlyDeletes(open.request.payload.bytes());
   if (refusal == Refusal::kTooFew)
     return open.request.copies < kQuorumOfCopies && open.request.copies.value() > voters().size();
   if (refusal == Refusal::kNoReplica)
