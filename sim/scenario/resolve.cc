@@ -133,7 +133,8 @@ void SetEraOptions(Options& options) {
   era.max_bytes = options.max_append_bytes;
   era.max_in_flight = options.max_append_entries * options.max_inflight_messages;
   era.max_pending = options.max_requests;
-  era.max_unmerged_bytes = options.max_unapplied_bytes;
+  era.max_in_flight_bytes = options.max_inflight_bytes;
+  era.max_unmerged_bytes = (options.max_unapplied_bytes + 3) / 4;  // one node's writes
   era.cache_entries = options.log_cache_entries;
   era.cache_bytes = options.log_cache_bytes;
 }
@@ -155,7 +156,6 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   SetEraOptions(options);
   if (options.start_wait == kDrawnStartWait && scenario.script) RunAtVersion7(options);
   if (options.start_wait == kDrawnStartWait) options.start_wait = DrawStartWait(scenario, config);
-  if (config.network.bandwidth != 0) options.era.max_in_flight_bytes = options.max_inflight_bytes;
   config.budget.down = DownOf(config.budget.down, config.cluster.nodes);
   config.budget.wiped = DownOf(config.budget.wiped, config.cluster.nodes);
   config.namespaces = scenario.namespaces;
