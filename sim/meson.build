@@ -48,6 +48,7 @@ sim_batches = {
     'check/checked_kv.cc',
     'check/connections.cc',
     'check/copies.cc',
+    'check/costs.cc',
     'check/dates.cc',
     'check/edges.cc',
     'check/elections.cc',

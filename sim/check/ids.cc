@@ -556,8 +556,9 @@ constexpr CheckRow kCheckRows[] = {
      "a node wrongly refused or delayed a request"},
     {Check::kDrainRules, "STEP-10",
      "a node settles a debt only once it holds no entry of that era and no restart can return it "
-     "there; a member's debts are not cancelled; an eventual era has no fallback",
-     "a debt of late writes ended too early"},
+     "there; a member's debts are not cancelled; an eventual era has no fallback, and none starts "
+     "without a cause",
+     "a debt of late writes ended too early, or fallback began too early"},
     {Check::kWorkRules, "STEP-11",
      "a node sends other nodes' eventual entries only when they are pulled, repeats its own and "
      "its quorum rounds only on request or after a timeout, logs no release without an effect, and "
@@ -700,6 +701,8 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kPartialSnapshotIsDropped, "RES-9",
      "a node whose disk is nearly full keeps no partly received snapshot",
      "a node with a nearly full disk kept a partly received snapshot"},
+    {Check::kCosts, "RES-10", "the cluster's work stays within checks.costs",
+     "the cluster did more work than checks.costs allows"},
     {Check::kSpaceIsLeftForPeers, "RES-5",
      "an isolated node accepts no eventual put while the entries that only it holds exceed one "
      "member's share of its free space",

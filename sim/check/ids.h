@@ -195,6 +195,7 @@ enum class Check : std::uint8_t {
   kSpaceIsLeftForPeers,
   kFullDiskIsNoticed,
   kPartialSnapshotIsDropped,
+  kCosts,
   kAnsweredOnce,
   kWellFormedAnswer,
   kDroppedRefused,

@@ -169,6 +169,7 @@ void StepObserver::AfterStep(const Input& input) {
     watch.expiry().OnEffects(id_, replica, effects);
     shared_.membership.OnStep(replica, input, shared_.now());
     shared_.rebalancing.OnStep(replica, input, now.mono);
+    shared_.costs.OnStep(shared_.now(), input, effects);
     watch.steps().OnStep(replica, input, effects, now);
     shared_.lag.OnStep(replica, input, now, watch.eras().record);
     watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());

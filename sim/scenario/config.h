@@ -23,6 +23,7 @@
 #include "sim/check/ids.h"
 #include "sim/scenario/actions.h"
 #include "sim/scenario/aim.h"
+#include "sim/scenario/costs.h"
 #include "sim/scenario/draw.h"
 #include "sim/scenario/script.h"
 #include "sim/scenario/variation.h"
@@ -386,7 +387,8 @@ struct CheckConfig {
   std::int64_t log_bytes = 0;     // the most that a node's logs may take; 0 = not checked
   std::int64_t state_bytes = 0;   // the same for its state store
   std::int64_t catch_up_ns = 0;   // the longest that a running node may lag; 0 = not checked
-  CheckSet ignored;               // violations of these are counted and fail nothing
+  Costs costs = Costs::Unlimited();
+  CheckSet ignored;  // violations of these are counted and fail nothing
 };
 
 struct AtTime {

@@ -252,6 +252,31 @@ void AddWorkloadFields(std::vector<Field>& fields) {
              "the file leaves out.");
 }
 
+namespace {
+
+Costs& CostBudget(RunConfig& config) { return config.checks.costs; }
+
+void AddCostFields(std::vector<Field>& fields) {
+  const auto add = [&fields](const char* path, std::int64_t Costs::*kind, const char* about) {
+    Add(fields, path, InOut(CostBudget, kind), Number("\"unlimited\"", 0, kAnyCount), about)
+        .words = {{"unlimited", Costs::kUnlimited}};
+  };
+  add("checks.costs.wakeups", &Costs::wakeups,
+      "Maximum timer steps of all nodes in the second half of time.horizon.");
+  add("checks.costs.raft_messages", &Costs::raft_messages, "Likewise, Raft messages.");
+  add("checks.costs.eventual_messages", &Costs::eventual_messages,
+      "Eventual messages, except reports.");
+  add("checks.costs.reports", &Costs::reports, "Reports.");
+  add("checks.costs.notices", &Costs::notices, "Notices and digests.");
+  add("checks.costs.raft_entries", &Costs::raft_entries, "Appended Raft entries.");
+  add("checks.costs.eventual_entries", &Costs::eventual_entries, "Appended origin entries.");
+  add("checks.costs.other_records", &Costs::other_records, "Other log records.");
+  add("checks.costs.flushes", &Costs::flushes, "Flushes.");
+  add("checks.costs.reads", &Costs::reads, "Reads of either store.");
+}
+
+}  // namespace
+
 void AddCheckFields(std::vector<Field>& fields) {
   Field& invariants =
       Add(fields, "checks.invariants", InOut(Checks, &CheckConfig::invariants),
@@ -289,6 +314,7 @@ void AddCheckFields(std::vector<Field>& fields) {
                         "Maximum time for which a running node may be more than two election "
                         "timeouts behind another, until time.horizon.");
   catch_up.words = {{"unlimited", 0}};
+  AddCostFields(fields);
   AddSpecial(
       fields, "checks.clients", ClientBoundsSchema(),
       "Bounds for all runs of this file together, by namespace: `{\"default\": {\"success\": "

@@ -15,6 +15,7 @@
 
 #include "sim/check/catalogue_check.h"
 #include "sim/check/connections.h"
+#include "sim/check/costs.h"
 #include "sim/check/edges.h"
 #include "sim/check/invariants.h"
 #include "sim/check/lag.h"
@@ -119,6 +120,7 @@ struct Shared {
   MembershipCheck membership{verdicts, catalogue,
                              2 * config.cluster.options.election_timeout_max.ns};
   RebalancingCheck rebalancing{verdicts};
+  CostCheck costs{verdicts, config.checks.costs, config.time.horizon_ns};
   MarkCounter unheard;  // of what checkers make the engine's code do
   FaultBudget budget;
   Members members;

@@ -199,6 +199,14 @@ TEST(OutageChecks, TheStateMustFitItsLimit) {
   EXPECT_EQ(RunOutage(config, Check::kStateBytes, ChangeNothing), "STUB-2");
 }
 
+TEST(OutageChecks, TheWorkMustFitItsBudget) {
+  RunConfig config = OutageConfig(Mode::kEventual);
+  config.checks.costs.raft_messages = 1'000'000;
+  EXPECT_EQ(RunOutage(config, Check::kCosts, ChangeNothing), "");
+  config.checks.costs.raft_messages = 0;
+  EXPECT_EQ(RunOutage(config, Check::kCosts, ChangeNothing), "RES-10");
+}
+
 TEST(OutageChecks, ANodeMustNotReportSilenceFromBeforeItsBoot) {
   const auto pretend_boot = [](World& world, Machine& machine) {
     Recovered recovered;

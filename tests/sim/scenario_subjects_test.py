@@ -38,6 +38,7 @@ SUBJECTS = [
                'quiet replaced_eventual_members switches_cut_off switches_hurried switches_late_words switches_lose_nodes switches_missed'),
     (KEYS, 'quotas sessions switches tiny_limits ttls_and_clocks upgrades swarm'),
     (REFRESHES, 'refreshes'),
+    (named(SINGLE, 'put delete expiring_put'), 'costs_budget costs_idle costs_load costs_outage'),
     (named(PIPELINED, 'set get delete'), 'like_commands'),
     (named(SINGLE, 'get range put delete set_expiry'), 'restored_refreshes'),
     (WRITES | PROCEDURES, 'history procedures watches'),
