@@ -45,7 +45,8 @@ std::optional<Release> PlanRelease(const EraContext& context, const EraCore& cor
   bool is_worthwhile = false;
   for (const OriginAt& at : held->origins()) {
     const OriginSeq upto = std::min(at.seq, wanted.Of(at.origin));
-    if (core.forks.Has(at.origin)) continue;
+    // A peer without a state lists sealed logs, which may be deleted here.
+    if (upto == OriginSeq() || core.forks.Has(at.origin)) continue;
     release.upto.Raise(at.origin, upto);
     is_worthwhile = is_worthwhile || frees_enough(at.origin, upto);
   }
