@@ -43,7 +43,8 @@ bool MayFallbackBeFull(const GroupStep& step) {
   const Options& options = step.options();
   const std::uint64_t used =
       step.replica.fallback().bytes() + step.replica.late().Pending(step.raft.group()).bytes;
-  return used + options.kv.max_txn_bytes > options.max_fallback_bytes / 2 ||
+  constexpr std::uint64_t kMarginBytes = std::uint64_t{8} << 20;
+  return used + options.kv.max_txn_bytes + kMarginBytes > options.max_fallback_bytes / 2 ||
          step.replica.late().IdsOf(step.raft.group()).size() >= options.era.max_own_logs;
 }
 
