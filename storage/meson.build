@@ -43,6 +43,7 @@ storage_lib = static_library(
   'state/read_ahead.cc',
   'state/readable_scan.cc',
   'state/row_cache.cc',
+  'state/sorted_runs.cc',
   'state/summary_cache.cc',
   'state/write_layer.cc',
   dependencies: engine_dep,

@@ -1,8 +1,6 @@
 #include "storage/state/write_layer.h"
 
 #include <algorithm>
-#include <array>
-#include <bit>
 #include <iterator>
 #include <utility>
 
@@ -32,18 +30,6 @@ std::string_view PartitionOf(std::string_view key) {
 
 std::size_t SizeOfWrite(const KvRowView& write) {
   return write.key.size() + (write.value ? write.value->size() + write.suffix.size() : 0);
-}
-
-// Numbers that sort as the first bytes do.
-template <class Numbers>
-Numbers NumbersOf(std::string_view bytes) {
-  Numbers numbers{};
-  std::copy_n(bytes.begin(), std::min(bytes.size(), sizeof numbers),
-              reinterpret_cast<char*>(numbers.data()));
-  if (std::endian::native == std::endian::little) {
-    for (std::uint64_t& number : numbers) number = std::byteswap(number);
-  }
-  return numbers;
 }
 
 bool IsPageFull(std::size_t rows, std::size_t bytes, KvLimit limit) {
@@ -182,78 +168,6 @@ class LayerMerge {
 
 }  // namespace
 
-// ---- tables ---------------------------------------------------------------------------------------------
-
-void WriteLayer::Table::Add(const PackedRow& row) {
-  const std::string_view key = row.key();
-  // Rows that arrive in order, as those of a snapshot do, leave no sorting to the first scan.
-  if (unsorted.empty() && (sorted.empty() || sorted.rbegin()->key() < key)) {
-    sorted.insert(sorted.end(), {HeadOf(key), &row});
-    return;
-  }
-  if (unsorted.size() >= kMaxUnsortedRows &&
-      (unsorted.size() == kMaxUnsortedSpanRows || !IsSpanKey(key)))
-    Sorted();
-  const std::string_view shared =
-      unsorted.empty() ? key : unsorted.front()->key().substr(0, shared_bytes);
-  shared_bytes = static_cast<std::size_t>(
-      std::mismatch(shared.begin(), shared.end(), key.begin(), key.end()).first - shared.begin());
-  unsorted.push_back(&row);
-}
-
-// The rows are scattered over megabytes, so the comparisons avoid reading them.
-WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
-  const std::lock_guard<std::mutex> lock(mutex);
-  if (unsorted.empty()) return sorted;
-  // In a span's index, many keys differ only in the revision at their end.
-  using SortKey = std::array<std::uint64_t, 3>;
-  struct Item {
-    SortKey sort_key;
-    SortedRow entry;
-  };
-  std::vector<Item> items;
-  items.reserve(unsorted.size());
-  for (const PackedRow* const row : std::exchange(unsorted, {})) {
-    if (row->is_superseded) continue;
-    const std::string_view key = row->key();
-    items.push_back({NumbersOf<SortKey>(key.substr(shared_bytes)), {HeadOf(key), row}});
-  }
-  std::stable_sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
-    for (std::size_t i = 0; i < a.sort_key.size(); ++i) {
-      if (a.sort_key[i] != b.sort_key[i]) return a.sort_key[i] < b.sort_key[i];
-    }
-    return a.entry.key() < b.entry.key();
-  });
-  constexpr std::size_t kAhead = 8;
-  for (std::size_t i = 0; i < items.size(); ++i) {
-    if (i + kAhead < items.size()) __builtin_prefetch(items[i + kAhead].entry.row);
-    sorted.insert(sorted.end(), items[i].entry)->row = items[i].entry.row;
-  }
-  return sorted;
-}
-
-WriteLayer::KeyHead WriteLayer::Table::HeadOf(std::string_view key) const {
-  return NumbersOf<KeyHead>(key.substr(prefix.size()));
-}
-
-WriteLayer::SortedRows::iterator WriteLayer::Table::LowerBound(std::string_view key) {
-  struct Probe {
-    KeyHead head;
-    std::string_view text;
-    std::string_view key() const { return text; }
-  };
-  SortedRows& rows = Sorted();
-  if (key.starts_with(prefix)) return rows.lower_bound(Probe{HeadOf(key), key});
-  return key < prefix ? rows.begin() : rows.end();
-}
-
-WriteLayer::Table& WriteLayer::TableOf(std::string_view key) {
-  const std::string_view partition = PartitionOf(key);
-  if (last_table_ == nullptr || last_table_->first != partition)
-    last_table_ = &*tables_.try_emplace(std::string(partition), partition).first;
-  return last_table_->second;
-}
-
 // ---- writing --------------------------------------------------------------------------------------------
 
 RowChunk& WriteLayer::Chunks::ChunkFor(std::size_t footprint) {
@@ -276,6 +190,13 @@ PackedRow& WriteLayer::Append(Chunks& chunks, const KvRowView& write, std::uint3
   return row;
 }
 
+void WriteLayer::AddToTable(const PackedRow& row) {
+  const std::string_view partition = PartitionOf(row.key());
+  if (last_table_ == nullptr || last_table_->first != partition)
+    last_table_ = &*tables_.try_emplace(std::string(partition), partition).first;
+  last_table_->second.Add(row, IsSpanKey(row.key()) ? kMaxUnsortedSpanRows : kMaxUnsortedRows);
+}
+
 PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow* last) {
   std::size_t spare_bytes = 0;
   if (last != nullptr && last->layer == number_) {
@@ -285,14 +206,12 @@ PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow
                   4;  // a value that keeps growing must not fill the layer with its copies
   }
   PackedRow& row = Append(cached_, write, hash, spare_bytes);
-  TableOf(write.key).Add(row);
+  AddToTable(row);
   return &row;
 }
 
 // An earlier row of the key is not marked as superseded, so the later one must be sorted after it.
-void WriteLayer::SetUncached(const KvRowView& write) {
-  TableOf(write.key).Add(Append(uncached_, write, 0, 0));
-}
+void WriteLayer::SetUncached(const KvRowView& write) { AddToTable(Append(uncached_, write, 0, 0)); }
 
 void WriteLayer::Drop(KvDeleteRange range) {
   last_table_ = nullptr;
@@ -302,8 +221,7 @@ void WriteLayer::Drop(KvDeleteRange range) {
       table = tables_.erase(table);
       continue;
     }
-    Table& rows = table++->second;
-    rows.Sorted().erase(rows.LowerBound(range.from), rows.LowerBound(range.to));
+    table++->second.Erase(range.from, range.to);
   }
   // A history drops the same range again and again, each time a little further.
   std::erase_if(dropped_, [&range](const KvDeleteRange& earlier) {
@@ -323,25 +241,31 @@ bool WriteLayer::Drops(std::string_view key) const {
 const PackedRow* WriteLayer::Find(std::string_view key) const {
   const auto table = tables_.find(PartitionOf(key));
   if (table == tables_.end()) return nullptr;
-  const auto found = table->second.LowerBound(key);
-  return found == table->second.sorted.end() || found->key() != key ? nullptr : found->row;
+  const PackedRow* const found = table->second.From(key).row();
+  return found == nullptr || found->key() != key ? nullptr : found;
 }
 
 std::vector<KvRowView> WriteLayer::Rows() const {
-  std::vector<KvRowView> rows;
-  rows.reserve(rows_);
+  std::vector<const PackedRow*> ordered;
+  ordered.reserve(rows_);
   for (auto& [prefix, table] : tables_) {
-    for (const SortedRow& one : table.Sorted()) rows.push_back({one.key(), one.row->value()});
+    for (SortedRuns::Cursor at = table.From({}); at.row() != nullptr; at.Next())
+      ordered.push_back(at.row());
+  }
+  // In key order, the rows are scattered over the layer's memory.
+  constexpr std::size_t kRowsAhead = 12;
+  std::vector<KvRowView> rows;
+  rows.reserve(ordered.size());
+  for (std::size_t i = 0; i < ordered.size(); ++i) {
+    if (i + kRowsAhead < ordered.size()) __builtin_prefetch(ordered[i + kRowsAhead]);
+    rows.push_back({ordered[i]->key(), ordered[i]->value()});
   }
   return rows;
 }
 
 std::size_t WriteLayer::UnsortedRows() const {
   std::size_t rows = 0;
-  for (auto& [prefix, table] : tables_) {
-    const std::lock_guard<std::mutex> lock(table.mutex);
-    rows += table.unsorted.size();
-  }
+  for (auto& [prefix, table] : tables_) rows += table.UnsortedRows();
   return rows;
 }
 
@@ -354,22 +278,22 @@ WriteLayer::Cursor::Cursor(const WriteLayer& layer, std::string_view from, Optio
 }
 
 void WriteLayer::Cursor::Next() {
-  ++at_;
+  at_.Next();
   Settle();
 }
 
 // A table after the range stays unsorted.
 void WriteLayer::Cursor::EnterTable(std::string_view from) {
   if (table_ != tables_end_ && to_ && table_->first >= *to_) table_ = tables_end_;
-  if (table_ != tables_end_) at_ = table_->second.LowerBound(from);
+  if (table_ != tables_end_) at_ = table_->second.From(from);
 }
 
 void WriteLayer::Cursor::Settle() {
-  while (table_ != tables_end_ && at_ == std::as_const(table_->second.sorted).end()) {
+  while (table_ != tables_end_ && at_.row() == nullptr) {
     ++table_;
     EnterTable({});
   }
-  row_ = table_ == tables_end_ || (to_ && at_->key() >= *to_) ? nullptr : at_->row;
+  row_ = table_ == tables_end_ || (to_ && at_.row()->key() >= *to_) ? nullptr : at_.row();
 }
 
 absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,

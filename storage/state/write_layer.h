@@ -1,46 +1,27 @@
 // storage/state/write_layer.h — the writes to the state store between two points in time, and scans through such layers.
 //
-// Model: a layer has key ranges that were dropped, and rows that were written after that. Rows are only appended. Those of
-//   a table (keys.h) are sorted a few thousand at a time, and before the table is read in order.
+// Model: a layer has key ranges that were dropped, and rows that were written after that. Rows are only appended. Each
+//   table (keys.h) keeps its own in order (sorted_runs.h).
 // Threads: while one thread changes the layer, no other may use it. Afterwards any number may read it.
 #pragma once
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_set.h"
 #include "storage/kv.h"
 #include "storage/state/row_chunk.h"
+#include "storage/state/sorted_runs.h"
 
 namespace quorate {
 
 class WriteLayer {
-  struct Table;
-  using Tables = std::map<std::string, Table, std::less<>>;  // by the prefix of their keys
-
-  // The rows are scattered over many megabytes, so most comparisons use only `head`: the first bytes of the key after its table's prefix.
-  using KeyHead = std::array<std::uint64_t, 2>;
-  struct SortedRow {
-    KeyHead head;
-    mutable const PackedRow* row;  // may be replaced by another of the same key
-    std::string_view key() const { return row->key(); }
-  };
-  struct KeyOrder {
-    using is_transparent = void;
-    bool operator()(const auto& a, const auto& b) const {
-      if (a.head[0] != b.head[0]) return a.head[0] < b.head[0];
-      return a.head[1] != b.head[1] ? a.head[1] < b.head[1] : a.key() < b.key();
-    }
-  };
-  using SortedRows = absl::btree_set<SortedRow, KeyOrder>;
+  using Tables = std::map<std::string, SortedRuns, std::less<>>;  // by the prefix of their keys
 
  public:
   // Requires: `number` is not 0.
@@ -82,29 +63,12 @@ class WriteLayer {
 
     Tables::iterator table_;
     Tables::iterator tables_end_;
-    SortedRows::const_iterator at_;
+    SortedRuns::Cursor at_;
     OptionalBytes to_;
     const PackedRow* row_ = nullptr;
   };
 
  private:
-  struct Table {
-    explicit Table(std::string_view key_prefix) : prefix(key_prefix) {}
-
-    const std::string prefix;
-    std::mutex mutex;  // held while sorting
-    SortedRows sorted;
-    std::vector<const PackedRow*> unsorted;
-    std::size_t shared_bytes = 0;  // at the start of all keys in `unsorted`
-
-    void Add(const PackedRow& row);
-    SortedRows& Sorted();
-    // Requires: the key starts with `prefix`.
-    KeyHead HeadOf(std::string_view key) const;
-    // Sorts the rows. The key may lie outside the table.
-    SortedRows::iterator LowerBound(std::string_view key);
-  };
-
   struct Chunks {
     std::vector<RowChunkPtr> chunks;
     RowChunk* filling = nullptr;  // one of them
@@ -115,7 +79,7 @@ class WriteLayer {
 
   PackedRow& Append(Chunks& chunks, const KvRowView& write, std::uint32_t hash,
                     std::size_t spare_bytes);
-  Table& TableOf(std::string_view key);
+  void AddToTable(const PackedRow& row);
 
   const std::uint32_t number_;
   std::vector<KvDeleteRange> dropped_;

@@ -1,4 +1,4 @@
-storage_tests = ['buffered_kv_test', 'codec_test', 'compaction_shape_test', 'damage_test', 'keys_test', 'late_salvage_test', 'mem_kv_test', 'outline_test', 'patient_files_test', 'recovery_test', 'segment_kv_test']
+storage_tests = ['buffered_kv_test', 'codec_test', 'compaction_shape_test', 'damage_test', 'keys_test', 'late_salvage_test', 'mem_kv_test', 'outline_test', 'patient_files_test', 'recovery_test', 'segment_kv_test', 'sorted_runs_test']
 
 sources = []
 foreach name : storage_tests
