@@ -56,6 +56,7 @@ std::vector<FileContent> SplitBatch(const BatchView& batch,
   return files;
 }
 
+// The rows come straight from the write buffer: a copy would cost page faults and memory with large values.
 // A range delete leaves the rows of its own file alone.
 rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const FileContent& content) {
   rocksdb::EnvOptions writing;

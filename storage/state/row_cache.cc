@@ -5,7 +5,8 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kRowsAhead = 4;  // that a loop prefetches for
+// How far ahead a loop prefetches. The processor overlaps only a few cache misses, so prefetching a whole batch stalls.
+constexpr std::size_t kRowsAhead = 4;
 constexpr std::size_t kKeptHashes = 16'384;
 // One call of `Evict` gives second chances in so many chunks, which bounds its time.
 constexpr int kMaxSparingChunks = 16;
