@@ -96,6 +96,16 @@ def main_thread_cpu_us(process: int) -> float:
     return float(cpu_us(f'{process}/task/{process}'))
 
 
+def traffic_bytes(process: int, ports: list[int]) -> int:
+    """The TCP payload that the current connections of a process, from or to these ports, have sent and received."""
+    sockets = run('ss', '--tcp', '--info', '--numeric', '--processes', '--oneline',
+                  ' or '.join(f'sport = :{port} or dport = :{port}' for port in ports))
+    own = [line for line in sockets.splitlines() if f'pid={process},' in line]
+    if not own:
+        raise SystemExit(f'ss shows no such connection of process {process}')
+    return sum(map(int, re.findall(r'bytes_(?:sent|received):(\d+)', ' '.join(own))))
+
+
 def fetch(place: str, path: str, body: Any = None) -> str:
     data = None if body is None else json.dumps(body).encode()
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f'http://{place}{path}', data, timeout=30) as page:
@@ -111,6 +121,17 @@ def generate(*words):
     """The JSON result of a load generator. If the generator has none, the result holds only its `error`."""
     done = subprocess.run(list(map(str, words)), text=True, capture_output=True, check=False)
     return json.loads(done.stdout) if done.stdout.startswith('{') else {'error': f'exit {done.returncode}: {done.stderr.strip()}'}
+
+
+def flush_database(place: str, keys: int) -> dict[str, Any]:
+    """In the form of a load generator's result. Each key counts as a request."""
+    begun = time.monotonic()
+    reply = ask(place, 'FLUSHDB')
+    micros = round((time.monotonic() - begun) * 1e6)
+    if reply != '+OK\r\n':
+        return {'error': reply.strip()}
+    return {'a_second': round(keys * 1e6 / micros), 'sent': keys, 'misses': 0,
+            **dict.fromkeys(('p50_us', 'p99_us', 'p999_us', 'most_us'), micros)}
 
 
 class Compactor:
@@ -212,6 +233,8 @@ class Cluster(contextlib.ExitStack):
 
     def prepare(self, load):
         """Does what the load needs first, but is not to be measured."""
+        if load.workload in ('delete-all', 'flushdb'):
+            self.preload()
 
     def stored_bytes(self) -> int:
         """Of all servers."""
@@ -236,7 +259,7 @@ class Cluster(contextlib.ExitStack):
 
 
 class Quorate(Cluster):
-    settings: dict[str, Any] = {'cache_mb': 'auto'}  # a node's default, which `quorate dev` would lower
+    settings: dict[str, Any] = {'cache_mb': 'auto', 'map_buffer_mb': 'auto'}  # a node's defaults, which `quorate dev` would lower
 
     def start(self):
         self.dev('up', '--port', self.given.port, '--program', self.program())
@@ -288,11 +311,14 @@ class Quorate(Cluster):
 
     def prepare(self, load):
         """Switches the preloaded namespace to the load's mode, which saves preloading a second one."""
+        super().prepare(load)
         self.switch('eventual' if load.consistency == 'eventual' else 'strong')
         if load.workload in ('append', 'getex'):  # each round starts with a value of one byte
             self.quorate('put', 'akey:0' if load.workload == 'append' else 'key:0', 'v', '--at', self.places[0])
 
     def load(self, load, seconds):
+        if load.workload == 'flushdb':
+            return flush_database(self.places[self.leader()], self.keys)
         more = ['--stale'] if load.consistency == 'stale' else []
         places = self.places if load.spread else [self.places[(self.leader() + load.at_follower) % 3]]
         return self.resp_load(places, *self.load_flags(load, seconds), '--depth', load.depth, *more)
@@ -427,5 +453,7 @@ class Redis(Cluster):
 
     def load(self, load, seconds):
         """Its nearest to a strong write is one that a replica has received. Only reads can be spread."""
+        if load.workload == 'flushdb':
+            return flush_database(self.places[0], self.keys)
         return self.resp_load(self.places if load.spread else self.places[:1], *self.load_flags(load, seconds), '--depth', load.depth,
                               *(['--wait', 1] if load.consistency == 'strong' and load.workload not in READS else []))

@@ -1,23 +1,21 @@
-// A minimal gRPC client connection for load generation: libnghttp2 over a non-blocking socket, without TLS.
+// A minimal gRPC client connection for load generation: libnghttp2 over a non-blocking socket.
 // Any failure ends the program, so a run that finishes had no failed call.
 #pragma once
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+
+#include "net/transport/tcp.h"
 
 namespace quorate::bench {
 
@@ -40,17 +38,9 @@ struct Call {
 
 class Channel {
  public:
-  Channel(const std::string& host, int port) : socket_(socket(AF_INET, SOCK_STREAM, 0)) {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<std::uint16_t>(port));
-    if (inet_pton(AF_INET, host.c_str(), &address.sin_addr) != 1 ||
-        connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
-      Fail("cannot connect to " + host + ":" + std::to_string(port));
-    const int on = 1;
-    setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    fcntl(socket_, F_SETFL, O_NONBLOCK);
-
+  // `tls`: nullptr for none.
+  Channel(const Endpoint& server, const std::shared_ptr<const TlsContext>& tls)
+      : stream_(Connect(server, tls)) {
     nghttp2_session_callbacks* callbacks = nullptr;
     nghttp2_session_callbacks_new(&callbacks);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, OnHeader);
@@ -64,12 +54,9 @@ class Channel {
   }
   Channel(const Channel&) = delete;
   Channel& operator=(const Channel&) = delete;
-  ~Channel() {
-    nghttp2_session_del(session_);
-    close(socket_);
-  }
+  ~Channel() { nghttp2_session_del(session_); }
 
-  int descriptor() const { return socket_; }
+  int descriptor() const { return stream_.fd().get(); }
 
   void Start(Call& call, std::string_view method, std::string_view message) {
     call.status.clear();
@@ -93,26 +80,34 @@ class Channel {
     const std::uint8_t* data = nullptr;
     while (const ssize_t size = nghttp2_session_mem_send(session_, &data)) {
       if (size < 0) Fail(nghttp2_strerror(static_cast<int>(size)));
-      output_.append(Text(data, static_cast<std::size_t>(size)));
+      stream_.out().append(Text(data, static_cast<std::size_t>(size)));
     }
-    if (output_.empty()) return true;
-    const ssize_t sent = send(socket_, output_.data(), output_.size(), MSG_NOSIGNAL);
-    if (sent < 0 && errno != EAGAIN) Fail("the server closed the connection");
-    if (sent > 0) output_.erase(0, static_cast<std::size_t>(sent));
-    return output_.empty();
+    if (stream_.queued() > 0 && !stream_.Flush()) Fail("the server closed the connection");
+    return !stream_.is_blocked();
   }
 
   void Receive() {
-    const ssize_t size = recv(socket_, input_.data(), input_.size(), 0);
-    if (size < 0 && errno == EAGAIN) return;
-    if (size <= 0) Fail("the server closed the connection");
-    if (nghttp2_session_mem_recv(session_, input_.data(), static_cast<std::size_t>(size)) < 0)
+    const std::optional<std::string_view> input = stream_.Read(input_);
+    if (!input) Fail("the server closed the connection " + std::string(stream_.error()));
+    const auto* const bytes = reinterpret_cast<const std::uint8_t*>(input->data());
+    if (nghttp2_session_mem_recv(session_, bytes, input->size()) < 0)
       Fail("the server sent invalid HTTP/2");
   }
 
  private:
   static constexpr std::int32_t kWindowBytes = 16 << 20;
   static constexpr std::size_t kPrefixBytes = 5;
+
+  static Stream Connect(const Endpoint& server, const std::shared_ptr<const TlsContext>& context) {
+    constexpr int kTimeoutMs = 30'000;
+    absl::StatusOr<Fd> fd = StartConnect(server);
+    if (!fd.ok() || !WaitFor(*fd, Direction::kWrite, kTimeoutMs) || !EndConnect(*fd).ok())
+      Fail("cannot connect to " + Render(server));
+    if (context == nullptr) return Stream(*std::move(fd));
+    auto tls = std::make_unique<Tls>(context, TlsSide::kDials, server.host);
+    tls->OfferHttp2();
+    return Stream(*std::move(fd), std::move(tls));
+  }
 
   static std::string_view Text(const std::uint8_t* data, std::size_t size) {
     return {reinterpret_cast<const char*>(data), size};
@@ -169,10 +164,9 @@ class Channel {
     return 0;
   }
 
-  int socket_;
+  Stream stream_;
   nghttp2_session* session_ = nullptr;
-  std::string output_;
-  std::array<std::uint8_t, 65'536> input_{};
+  std::array<char, 65'536> input_{};
 };
 
 }  // namespace quorate::bench

@@ -76,6 +76,12 @@ Field Find(std::string_view message, std::uint64_t field) { return Next(message,
 class Load {
  public:
   explicit Load(LoadOptions options) : options_(std::move(options)), data_(options_.data) {
+    if (!options_.authority.empty()) {
+      const auto tls =
+          TlsContext::OfClient({.certificate = "", .key = "", .authority = options_.authority});
+      if (!tls.ok()) Fail(std::string(tls.status().message()));
+      tls_ = *tls;
+    }
     for (std::size_t i = 0; i < std::min(options_.connections, options_.clients); ++i)
       Connect(options_.servers[i % options_.servers.size()]);
     if (options_.workload == Workload::kCompareAndPut) revisions_.resize(options_.data.keys);
@@ -211,7 +217,16 @@ class Load {
     RunOneByOne(SIZE_MAX, [&] { CallAndWait("/etcdserverpb.Maintenance/HashKV", ""); });
   }
 
-  // `sent` includes the warm-up. A preload's rate counts keys, and a watch load counts events.
+  void RunDeleteAll() {
+    RunOneByOne(1, [&] {
+      if (Find(CallAndWait("/etcdserverpb.KV/DeleteRange", AllKeys()), 2).number !=
+          options_.data.keys)
+        Fail("the number of deleted keys is wrong");
+    });
+    sent_ = options_.data.keys;
+  }
+
+  // `sent` includes the warm-up. The rate of a preload or delete counts keys, and a watch load counts events.
   void Print() {
     if (latencies_.empty()) Fail("no operation completed");
     std::sort(latencies_.begin(), latencies_.end());
@@ -219,7 +234,8 @@ class Load {
       return latencies_[latencies_.size() * permille / 1000];
     };
     const double seconds = static_cast<double>(std::min(end_, NowUs()) - start_) / kSecond;
-    const bool counts_sent = is_preload() || options_.workload == Workload::kCatchUp;
+    const bool counts_sent = is_preload() || options_.workload == Workload::kCatchUp ||
+                             options_.workload == Workload::kDeleteAll;
     const std::size_t done = counts_sent ? sent_ : latencies_.size();
     std::printf(R"({"seconds": %.3f, "a_second": %.0f, "p50_us": %)" PRId64
                 R"(, "p99_us": %)" PRId64 R"(, "p999_us": %)" PRId64 R"(, "most_us": %)" PRId64
@@ -243,9 +259,7 @@ class Load {
   bool reads_past() const {
     return options_.workload == Workload::kPast || options_.workload == Workload::kCount;
   }
-  Channel& Connect(const Server& server) {
-    return channels_.emplace_back(server.host, server.port);
-  }
+  Channel& Connect(const Endpoint& server) { return channels_.emplace_back(server, tls_); }
   Channel& ChannelOf(std::size_t id) { return channels_[id % channels_.size()]; }
   std::string Key(std::size_t key) const { return prefix_ + std::to_string(key); }
   std::string Put(std::size_t key) { return Bytes(1, Key(key)) + Bytes(2, data_.NextValue()); }
@@ -329,6 +343,11 @@ class Load {
           client.call, kTxn,
           IfUnchanged(client.key) + PutOnSuccess(client.key) + Bytes(3, Bytes(1, Bytes(1, key))));
     }
+    if (options_.is_native) {
+      const std::string key = Bytes(1, "etcd") + Bytes(2, Key(data_.NextKey()));
+      if (client.is_get) return channel.Start(client.call, "/quorate.v1.KV/Get", key);
+      return channel.Start(client.call, "/quorate.v1.KV/Put", key + Bytes(3, data_.NextValue()));
+    }
     if (!client.is_get) return channel.Start(client.call, kPut, Put(data_.NextKey()));
     channel.Start(client.call, kRange, NextRange());
   }
@@ -339,7 +358,9 @@ class Load {
       return;
     }
     if (client.is_get) {
-      if (Find(Find(reply, 2).bytes, 5).bytes.size() != options_.data.value_bytes) ++misses_;
+      const std::uint64_t value_field = options_.is_native ? 2 : 5;
+      if (Find(Find(reply, 2).bytes, value_field).bytes.size() != options_.data.value_bytes)
+        ++misses_;
       return;
     }
     const std::uint64_t revision = RevisionIn(reply);
@@ -407,6 +428,7 @@ class Load {
 
   const LoadOptions options_;
   cli::BenchData data_;
+  std::shared_ptr<const TlsContext> tls_;
   std::string prefix_ = "key:";
   std::deque<Client> clients_;
   std::deque<Channel> channels_;
@@ -445,6 +467,8 @@ int main(int argc, char** argv) {
     load.RunKeepAlives();
   } else if (options->workload == Workload::kHash) {
     load.RunHashes();
+  } else if (options->workload == Workload::kDeleteAll) {
+    load.RunDeleteAll();
   } else {
     load.RunClosedLoop();
   }

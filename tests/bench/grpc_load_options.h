@@ -11,6 +11,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "net/transport/endpoint.h"
 #include "node/random.h"
 #include "tools/cli/bench_data.h"
 
@@ -20,6 +21,7 @@ inline constexpr std::string_view kUsage =
     "usage: grpc_load WORKLOAD --at HOST:PORT,... [--clients N]\n"
     "  [--connections N] [--seconds N] [--keys N] [--size BYTES] [--random-percent N]\n"
     "  [--distribution uniform|zipfian] [--stale] [--puts-per-second N] [--revisions N]\n"
+    "  [--cacert FILE] [--api etcd|quorate]; the latter only for set, get and ycsb\n"
     "set, get, ycsb-a, ycsb-b  as in quorate bench\n"
     "preload  writes every key once, in transactions\n"
     "cas      puts if the key's revision is unchanged; it needs a key for each client\n"
@@ -32,6 +34,7 @@ inline constexpr std::string_view kUsage =
     "ranges   reads each group of ten keys once, by their prefix, in scattered order\n"
     "keep-alive renews one lease\n"
     "hash     calls HashKV\n"
+    "delete-all deletes all keys in one call\n"
     "catch-up watches all keys from --revisions ago until the present, repeatedly";
 
 enum class Workload : std::uint8_t {
@@ -46,28 +49,26 @@ enum class Workload : std::uint8_t {
   kRanges,
   kKeepAlive,
   kHash,
+  kDeleteAll,
   kCatchUp
-};
-
-struct Server {
-  std::string host;
-  std::uint16_t port = 0;
 };
 
 struct LoadOptions {
   Workload workload = Workload::kGetsAndPuts;
   std::uint64_t get_percent = 0;
-  std::vector<Server> servers;  // the connections are spread over them
+  std::vector<Endpoint> servers;  // the connections are spread over them
   std::size_t clients = 64;
   std::size_t connections = 16;
   std::size_t seconds = 5;
   std::size_t puts_per_second = 1000;  // of `watch` and `objects`
   std::size_t revisions = 1;           // how far reads of the past look back
   bool reads_stale = false;
+  bool is_native = false;  // Quorate's own API, on the namespace `etcd`
+  std::string authority;   // a file; if empty, there is no TLS
   cli::BenchDataOptions data;
 };
 
-inline bool ParseServers(std::string_view list, std::vector<Server>& servers) {
+inline bool ParseServers(std::string_view list, std::vector<Endpoint>& servers) {
   for (const std::string& address :
        std::vector<std::string>(absl::StrSplit(std::string(list), ','))) {
     const std::size_t colon = address.rfind(':');
@@ -82,6 +83,8 @@ inline bool ParseServers(std::string_view list, std::vector<Server>& servers) {
 
 inline bool ParseFlag(const std::string& flag, const std::string& value, LoadOptions& options) {
   if (flag == "--at") return ParseServers(value, options.servers);
+  if (flag == "--cacert") return !(options.authority = value).empty();
+  if (flag == "--api") return (options.is_native = value == "quorate") || value == "etcd";
   if (flag == "--distribution") {
     const std::optional<cli::KeyDistribution> distribution = cli::ParseKeyDistribution(value);
     options.data.distribution = distribution.value_or(cli::KeyDistribution::kUniform);
@@ -116,6 +119,7 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
       {"ranges", {Workload::kRanges, 100}},
       {"keep-alive", {Workload::kKeepAlive, 0}},
       {"hash", {Workload::kHash, 0}},
+      {"delete-all", {Workload::kDeleteAll, 0}},
       {"catch-up", {Workload::kCatchUp, 0}}};
   if (arguments.empty() || !workloads.contains(arguments[0])) return std::nullopt;
   LoadOptions options;
@@ -133,6 +137,8 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
     options.data.distribution = cli::KeyDistribution::kEachOnce;
   const bool is_valid =
       !options.servers.empty() &&
+      (!options.is_native ||
+       (options.workload == Workload::kGetsAndPuts && !options.reads_stale)) &&
       (options.workload != Workload::kCompareAndPut || options.data.keys >= options.clients) &&
       (options.workload != Workload::kWatch || (options.clients % options.data.keys == 0 &&
                                                 options.data.value_bytes >= sizeof(std::int64_t)));

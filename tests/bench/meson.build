@@ -19,6 +19,6 @@ endforeach
 executable(
   'grpc_load',
   'grpc_load.cc',
-  dependencies: [engine_dep, dependency('libnghttp2')],
+  dependencies: [tcp_dep, dependency('libnghttp2')],
   build_by_default: false,
 )

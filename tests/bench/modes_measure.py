@@ -2,7 +2,6 @@
 import contextlib
 import json
 import os
-import re
 import signal
 import subprocess
 import time
@@ -43,17 +42,6 @@ def switch(cluster: clusters.Quorate) -> dict[str, float]:
             'to_eventual_ms': slowest_put_ms(cluster, 'eventual')}
 
 
-def peer_bytes(cluster: clusters.Quorate, node: int) -> int:
-    """The TCP payload that a node's current peer connections have sent and received."""
-    ports = [cluster.given.port + PEER_PORTS_AHEAD + i for i in range(3)]
-    sockets = clusters.run('ss', '--tcp', '--info', '--numeric', '--processes', '--oneline',
-                           ' or '.join(f'sport = :{port} or dport = :{port}' for port in ports))
-    own = [line for line in sockets.splitlines() if f'pid={cluster.processes[node]},' in line]
-    if not own:
-        raise SystemExit(f'ss shows no peer connection of node {node + 1}')
-    return sum(map(int, re.findall(r'bytes_(?:sent|received):(\d+)', ' '.join(own))))
-
-
 def put_all(client: Client, keys: list[str]) -> dict[str, bytes]:
     """Returns the last value of each key."""
     rows = [(key, os.urandom(clusters.VALUE_BYTES)) for key in keys]
@@ -87,7 +75,8 @@ def converge(cluster: clusters.Quorate, puts: int) -> dict[str, float]:
             if time.monotonic() > begun + TIMEOUT_SECONDS:
                 raise SystemExit(f'the nodes have not converged in {TIMEOUT_SECONDS} s')
             time.sleep(0.002)
-        seconds, traffic = time.monotonic() - begun, peer_bytes(cluster, 2)
+        seconds = time.monotonic() - begun
+        traffic = clusters.traffic_bytes(cluster.processes[2], [cluster.given.port + PEER_PORTS_AHEAD + i for i in range(3)])
         if not all(has_rows(client, rows) for client in clients):
             raise SystemExit('a node lacks a write of the partition')
     return {'converge_ms': round(seconds * 1e3, 1), 'traffic_kb': round(traffic / 1e3, 1), 'bytes_per_put': round(traffic / (2 * puts))}

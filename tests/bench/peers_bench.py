@@ -16,6 +16,7 @@ from typing import Any
 
 import clusters
 import modes_measure
+import peers_costs
 import peers_loads
 import peers_measure
 import peers_report
@@ -163,6 +164,8 @@ class Comparison(contextlib.ExitStack):
     def measure(self, load: Load, system: str, number: int) -> dict[str, Any]:
         if system == SIMULATOR:
             return simulate(self.given, load, number)
+        if load.data == peers_loads.OWN_DATA:
+            return peers_costs.measure(self.given, load)
         if is_new := (system, load.data) not in self.up:
             self.start(system, load.data)
         cluster = self.up[system, load.data]

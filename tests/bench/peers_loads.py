@@ -16,6 +16,7 @@ LONG_VALUES = '4KiB'  # the keys of the small set
 HUGE_VALUES = '16KiB'
 MANY_HISTORIES = '4KiB, 4 histories'
 IO_THREAD = 'threaded'  # the small set, on nodes with an I/O thread however few cores they have
+OWN_DATA = 'own'  # a load of peers_costs.py
 UNCACHED = 'uncached'  # a tenth of the large set, with a tenth of Quorate's memory
 
 
@@ -35,8 +36,9 @@ class Load:
     variants: tuple[str, ...] = ()  # other set-ups of Quorate that run it too
     cold: bool = False  # starts right after a restart of all nodes, without a warm-up
     system: str = QUORATE  # the set-up that always runs it
+    tls: bool = False  # only with OWN_DATA
     at_follower: bool = False  # clients connect to one follower
-    flags: tuple[tuple[str, int], ...] = ()  # of the load generator; they override those of the data set
+    flags: tuple[tuple[str, int | str], ...] = ()  # of the load generator; they override those of the data set
     filled: tuple[str, ...] = ()  # the systems whose history is first filled with puts, to Quorate's retention
     compacted: bool = True  # every five minutes; False if later loads read further back
     object_writes: int = 0  # so many creates, updates and deletes precede the first round
@@ -87,6 +89,19 @@ def beside_redis(workload: str, data: str = 'small', clients: int = 50) -> list[
 
 def one_by_one(workload: str, sustained: float = 0) -> list[Load]:
     return [dataclasses.replace(over_grpc(workload, workload)[0], clients=1, sustained=sustained)]
+
+
+def natively(workload: str) -> list[Load]:
+    """Through etcd's API, and then through Quorate's own."""
+    name = f'{workload} over gRPC'
+    through_etcd = Load(name, name, workload, (), system=OVER_GRPC, baseline=(name, OVER_GRPC), with_release=False)
+    return [through_etcd, dataclasses.replace(through_etcd, name=f'native {name}', flags=(('--api', 'quorate'),))]
+
+
+def cost(workload: str, title: str, *, tls: bool = False) -> list[Load]:
+    is_quick = workload in ('get', 'set')
+    return [Load(f'{workload} with TLS' if tls else workload, title, workload, (), OWN_DATA, tls=tls, sustained=0 if is_quick else 1,
+                 with_release=False)]
 
 
 def on_history(data: str) -> list[Load]:
@@ -173,8 +188,16 @@ SUITES = {
              over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
              over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
     'commands': [*(beside_redis(workload, HUGE_VALUES, 1) for workload in ('keys', 'scan', 'randomkey')),
-                 *(beside_redis(workload, HUGE_VALUES) for workload in ('get', 'expire')), *map(beside_redis, ('getex', 'script')),
-                 one_by_one('ranges', sustained=0.25), one_by_one('keep-alive'), one_by_one('hash')],
+                 *(beside_redis(workload, HUGE_VALUES) for workload in ('get', 'expire')), beside_redis('flushdb', HUGE_VALUES, 1),
+                 *map(beside_redis, ('getex', 'script')), one_by_one('ranges', sustained=0.25), one_by_one('keep-alive'),
+                 one_by_one('hash'),
+                 natively('get'), natively('set'), one_by_one('delete-all')],
+    'costs': [cost('absence', 'MB that a member receives after two minutes away; MB written meanwhile'),
+              cost('overwritten', 'Resident MiB after overwriting 5 MB 80 times; 20 times'),
+              cost('small-cache', 'CPU µs of an uncached get if the indexes outgrow the cache; if they fit'),
+              cost('idle-namespaces', 'Percent of a core that three idle nodes use with 300 strong namespaces; with none'),
+              *(cost(workload, f'Loop µs of an etcd {name}, 256 connections{" with TLS" if tls else ""}; with an I/O thread', tls=tls)
+                for workload, name in (('get', 'get'), ('set', 'put')) for tls in (False, True))],
     'history': [on_history(data) for data in ('small', LONG_VALUES, MANY_HISTORIES)],
 }
 

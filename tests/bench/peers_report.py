@@ -6,7 +6,8 @@ import re
 import subprocess
 import sys
 
-from peers_loads import CEILINGS, ETCD, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, SIMULATION, SIMULATOR, SUITES, SWITCH, UNCACHED, converge
+from peers_loads import (CEILINGS, ETCD, OVER_GRPC, OWN_DATA, QUORATE, REDIS, RELEASE_OF, SIMULATION, SIMULATOR, SUITES, SWITCH, UNCACHED,
+                         converge)
 from peers_results import Ratio, Record, Results, label, series_of
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -162,7 +163,7 @@ def suite_table(results: Results) -> str:
         return number(results.median(series, name)) + ('' if ratios[name] is None else f' ({ratios[name]:.2f})')
 
     names, rows = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'client_cpu_us', 'stored_mb'), []
-    for load in results.record['loads']:
+    for load in (load for load in results.loads() if load['baseline']):
         for system in results.record['versions']:
             series, baseline = (load['name'], load['data'], system), (load['baseline'][0], load['data'], load['baseline'][1])
             if not results.rounds(series, names[0]):
@@ -173,6 +174,11 @@ def suite_table(results: Results) -> str:
                          f'{load["target"]:.2f}, {verdict}' if load['target'] else NONE])
     return table(['Set', 'Load', 'System', 'Requests or events/s (ratio)', 'p50 ms', 'p99 ms', 'Server CPU µs', 'Client CPU µs',
                   'Disk MB per node', 'Target'], rows)
+
+
+def cost_table(results: Results) -> str:
+    return table(['Two figures', 'First', 'Second', 'Ratio'],
+                 [[load['title'], *median_cells(results, load, 'cost', 'reference', 'ratio')] for load in results.loads(data=OWN_DATA)])
 
 
 # A section's markers in its page have the name of its function.
@@ -193,7 +199,7 @@ def fill(path: pathlib.Path, page: str, results: Results) -> str:
 def report(results: Results, *, publish: bool) -> None:
     """Exits with an error if a round has failed. The page then names that round."""
     is_suite = results.record['settings']['loads'] in SUITES
-    sections = (suite_table,) if is_suite else (setup, against_etcd, against_redis, ceiling, switches, convergence, simulation)
+    sections = (suite_table, cost_table) if is_suite else (setup, against_etcd, against_redis, ceiling, switches, convergence, simulation)
     texts = [section(results) for section in (details, *sections)]
     print('', *(text for text in texts if not text.endswith('---|')), sep='\n\n', flush=True)  # only tables with rows
     if publish and is_suite:
