@@ -1,9 +1,11 @@
 #include "storage/state/rocks_scrubber.h"
 
 #include <pthread.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/table.h>
 
@@ -236,7 +238,9 @@ absl::Status RocksScrubber::CheckTable(rocksdb::Env& env, const std::string& nam
   rocksdb::Options options;
   options.env = &env;
   rocksdb::BlockBasedTableOptions table;
-  table.no_block_cache = true;
+  // `VerifyChecksum` skips the partitions of a filter. `Open` checks them, if it has a filter policy and a cache to load them into.
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(/*bits_per_key=*/10));
+  table.block_cache = rocksdb::NewLRUCache(/*capacity=*/1, /*num_shard_bits=*/0);
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   rocksdb::ReadOptions reading;
   reading.readahead_size = kScrubReadBytes;

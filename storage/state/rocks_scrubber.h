@@ -1,7 +1,7 @@
 // storage/state/rocks_scrubber.h — verifies the checksums of a running RocksDB database, a few bytes at a time.
 //
 // Model: a pass checks CURRENT, the MANIFEST and the SST files that were live when it began. It opens each by name, so it
-//   notices a missing one. It uses no block cache, and bypasses the page cache if the file system has direct I/O.
+//   notices a missing one. It shares no block cache, and bypasses the page cache if the file system has direct I/O.
 //   RocksDB verifies a file in one call, so the pass runs on a thread that is suspended whenever its step is used up.
 // Limits: a step can exceed its size by one read. Only the first damage in a file is reported.
 // Errors: `ScrubStep::damage` is DataLoss for damage; another code means that a file could not be checked.

@@ -143,7 +143,7 @@ TEST_F(RocksPartitionsTest, ALookupInALargeFlushReadsOnePartition) {
 }
 
 TEST_F(RocksPartitionsTest, ACompactionOfSmallFlushesPartitionsItsOutput) {
-  Fill(kMinLevel0Files);
+  Fill(kMinLevel0Files + 1);  // the first file skips level 0
   ExpectSmallReadsWithoutCache();
 }
 
