@@ -9,8 +9,8 @@
 
 #include "engine/effect.h"
 #include "engine/input.h"
+#include "sim/check/cost_amounts.h"
 #include "sim/check/violation.h"
-#include "sim/scenario/costs.h"
 
 namespace quorate::sim {
 

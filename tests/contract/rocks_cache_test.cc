@@ -116,9 +116,14 @@ class RocksPartitionsTest : public testing::Test {
       ASSERT_EQ(db->Write(std::move(batch)), absl::OkStatus());
       ASSERT_EQ(db->Sync(), absl::OkStatus());
     }
-    for (int i = 0; i < 6000 && db->index_memory().unpartitioned_bytes > 0; ++i)
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    ASSERT_EQ(db->index_memory().unpartitioned_bytes, 0U);
+    // Further tiny files make a compaction take the last batches too.
+    constexpr std::size_t kIndexesOfTinyFiles = 32 << 10;
+    for (int i = 0; i < 300 && db->index_memory().unpartitioned_bytes > kIndexesOfTinyFiles; ++i) {
+      ASSERT_EQ(db->Write({KvPut{KeyOf(1), ValueOf(1)}}), absl::OkStatus());
+      ASSERT_EQ(db->Sync(), absl::OkStatus());
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+    ASSERT_LE(db->index_memory().unpartitioned_bytes, kIndexesOfTinyFiles);
   }
 
   void ExpectSmallReadsWithoutCache() const {
@@ -143,7 +148,7 @@ TEST_F(RocksPartitionsTest, ALookupInALargeFlushReadsOnePartition) {
 }
 
 TEST_F(RocksPartitionsTest, ACompactionOfSmallFlushesPartitionsItsOutput) {
-  Fill(kMinLevel0Files + 1);  // the first file skips level 0
+  Fill(kMinLevel0Files);
   ExpectSmallReadsWithoutCache();
 }
 

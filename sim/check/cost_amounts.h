@@ -1,4 +1,4 @@
-// sim/scenario/costs.h — amounts of work, for the budgets of a scenario (sim/check/costs.h).
+// sim/check/cost_amounts.h — amounts of work, for the budgets of a scenario (costs.h).
 #pragma once
 #include <cstdint>
 
