@@ -28,12 +28,17 @@ struct FileContent {
 };
 
 // In key order, the rows of a write layer are scattered over its memory.
-void PrefetchAhead(std::span<const KvRowView> rows, std::size_t at) {
+void PrefetchAhead(std::span<const KvRowView> rows, std::size_t at, std::size_t max_value_bytes) {
   constexpr std::size_t kRowsAhead = 12;
+  constexpr std::size_t kCacheLineBytes = 64;
   if (at + kRowsAhead >= rows.size()) return;
-  const std::string_view key = rows[at + kRowsAhead].key;
-  PrefetchLine(key.data());
-  PrefetchLine(key.data() + key.size());
+  const KvRowView& row = rows[at + kRowsAhead];
+  PrefetchLine(row.key.data());
+  PrefetchLine(row.key.data() + row.key.size());
+  const std::string_view value = row.value.value_or("").substr(0, max_value_bytes);
+  for (std::size_t end = kCacheLineBytes; end < value.size() + kCacheLineBytes;
+       end += kCacheLineBytes)
+    PrefetchLine(value.data() + std::min(end, value.size()) - 1);
 }
 
 std::vector<FileContent> SplitBatch(const BatchView& batch,
@@ -71,7 +76,7 @@ rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const Fil
   for (std::size_t i = 0; i < content.ranges.size() && status.ok(); ++i)
     status = file.DeleteRange(content.ranges[i]->from, content.ranges[i]->to);
   for (std::size_t i = 0; i < content.rows.size() && status.ok(); ++i) {
-    PrefetchAhead(content.rows, i);
+    PrefetchAhead(content.rows, i, /*max_value_bytes=*/512);
     const KvRowView& row = content.rows[i];
     status = row.value ? file.Put(row.key, *row.value) : file.Delete(row.key);
   }
@@ -94,7 +99,7 @@ rocksdb::Status DeleteLeftovers(rocksdb::DB& db, const std::string& directory) {
 bool IsSortedBatch(const BatchView& batch) {
   const auto is_empty = [](const KvDeleteRange& range) { return range.to <= range.from; };
   for (std::size_t i = 1; i < batch.rows.size(); ++i) {
-    PrefetchAhead(batch.rows, i);
+    PrefetchAhead(batch.rows, i, /*max_value_bytes=*/0);
     if (batch.rows[i - 1].key >= batch.rows[i].key) return false;
   }
   return std::ranges::none_of(batch.ranges, is_empty);
