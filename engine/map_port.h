@@ -67,6 +67,9 @@ struct ReadablePage {
   std::optional<std::string> next;  // where to continue; nullopt: the end of the range
 };
 
+using WantedKeys = absl::FunctionRef<bool(std::string_view key)>;
+inline bool AnyKey(std::string_view /*key*/) { return true; }
+
 // A *summary* (rows/row.h) is a row without its value. It is enough to replace or delete the row.
 enum class ReadNeed : std::uint8_t { kValue, kSummary };
 // The bytes are valid until the next call of the store.
@@ -128,9 +131,13 @@ class MapPort {
   }
   // Visits the first rows of a range of Table::kRow (`to` empty: no upper bound), for as long as they are in memory and intact, and
   // `visit` returns true. `Scan` gives the rest. A row's checksum is verified only the first time, so use no more than its header.
+  // It may skip the keys that `is_wanted` refuses. Returns whether it has reached the end of the range.
   using RowVisitor = absl::FunctionRef<bool(std::string_view key, std::string_view stored)>;
-  virtual void LendRows(const MapSpace& /*space*/, std::string_view /*from*/,
-                        std::string_view /*to*/, RowVisitor /*visit*/) const {}
+  virtual bool LendRows(const MapSpace& /*space*/, std::string_view /*from*/,
+                        std::string_view /*to*/, WantedKeys /*is_wanted*/,
+                        RowVisitor /*visit*/) const {
+    return false;
+  }
   // A hint, without any effect that could be seen: these rows of Table::kRow are about to be read.
   virtual void Prefetch(const MapSpace& /*space*/, std::span<const std::string_view> /*keys*/,
                         ReadNeed /*need*/) const {}

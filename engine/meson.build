@@ -215,6 +215,7 @@ base_lib = static_library(
   'base/block_pool.cc',
   'base/bytes.cc',
   'base/check.cc',
+  'base/glob.cc',
   'base/payload.cc',
   include_directories: root_inc,
   dependencies: absl_deps,

@@ -57,7 +57,6 @@ commands_lib = static_library(
   'resp/dispatch.cc',
   'resp/expiry_counter.cc',
   'resp/flush_commands.cc',
-  'resp/glob.cc',
   'resp/info_command.cc',
   'resp/kv_commands.cc',
   'resp/login.cc',

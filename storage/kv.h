@@ -126,9 +126,11 @@ class Kv : public KvReader {
                                        std::string& copy) const {
     return LendCopy(Get(key), copy);
   }
-  // Visits the first rows with from <= key < to, for as long as they are in memory.
-  virtual void LendRows(std::string_view /*from*/, std::string_view /*to*/,
-                        LentRowVisitor /*visit*/) const {}
+  // Visits the first rows with from <= key < to, for as long as they are in memory. Otherwise as `MapPort::LendRows`.
+  virtual bool LendRows(std::string_view /*from*/, std::string_view /*to*/,
+                        WantedKeys /*is_wanted*/, LentRowVisitor /*visit*/) const {
+    return false;
+  }
   // A hint: these rows are about to be read.
   virtual void Prefetch(std::span<const std::string_view> /*keys*/, ReadNeed /*need*/) const {}
   // Reads ahead. It leaves out keys that it fails to read, and stops after about `max_bytes` of values.

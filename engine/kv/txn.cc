@@ -87,13 +87,17 @@ struct TxnReader : FieldDecoder {
 };
 
 template <std::size_t kIndex = 0>
-void DecodeOperation(std::size_t index, TxnReader& decoder, TxnOp& op) {
+void DecodeOperation(std::size_t index, bool has_option, TxnReader& decoder, TxnOp& op) {
   if constexpr (kIndex == std::variant_size_v<TxnOp>) {
     decoder.in.Fail();
   } else if (index == kIndex) {
-    std::variant_alternative_t<kIndex, TxnOp>::Fields(op.emplace<kIndex>(), decoder);
+    auto& one = op.emplace<kIndex>();
+    if constexpr (requires { one.needs_string; }) one.needs_string = has_option;
+    if constexpr (requires { one.keys_only; }) one.keys_only = has_option;
+    if (has_option && !NeedsString(one) && !IsKeysOnly(one)) decoder.in.Fail();
+    one.Fields(one, decoder);
   } else {
-    DecodeOperation<kIndex + 1>(index, decoder, op);
+    DecodeOperation<kIndex + 1>(index, has_option, decoder, op);
   }
 }
 
@@ -128,14 +132,7 @@ void SummarizeStep(const history::Step& step, TxnSummary& summary) {
 }
 
 void DecodeTaggedOperation(std::uint8_t tag, TxnReader& decoder, TxnOp& op) {
-  DecodeOperation(std::size_t{tag} % kOptionTag - kFirstOpTag, decoder, op);
-  if (tag < kOptionTag) return;
-  const auto mark = [&decoder](auto& one) {
-    if constexpr (requires { one.needs_string; }) one.needs_string = true;
-    if constexpr (requires { one.keys_only; }) one.keys_only = true;
-    if (!NeedsString(one) && !IsKeysOnly(one)) decoder.in.Fail();
-  };
-  std::visit(mark, op);
+  DecodeOperation(std::size_t{tag} % kOptionTag - kFirstOpTag, tag >= kOptionTag, decoder, op);
 }
 
 template <class Op, class... Kinds>

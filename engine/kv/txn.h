@@ -86,6 +86,8 @@ struct GetOp {
 // KvLimits::max_range_rows and max_range_bytes. If more may follow, `value` is the key to continue from. In an eventual
 // era a page also ends after max_range_rows deleted or expired rows, so it may be empty.
 // With `keys_only` the values are empty, and each counts towards the page with an eighth of its size: it may have to be read.
+// Such a query may then leave out keys that do not match `pattern` (glob.h), which saves reading their rows. That depends on the
+// node's cache, so the caller must still filter, and an operation in the log ignores the pattern.
 struct RangeOp {
   static constexpr const char* kName = "range";
   static constexpr OpClass kClass = OpClass::kRead;
@@ -94,11 +96,13 @@ struct RangeOp {
   std::string_view to;
   std::uint64_t limit = 0;
   bool keys_only = false;
+  std::string_view pattern = {};  // empty: none. Requires `keys_only`.
 
   static void Fields(auto& self, auto&& field) {
     field("from", self.from, FieldRole::kOther);
     field("to", self.to, FieldRole::kOther);
     field("limit", self.limit, FieldRole::kOther);
+    if (self.keys_only) field("pattern", self.pattern, FieldRole::kOther);
   }
 };
 

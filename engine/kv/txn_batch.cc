@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/base/glob.h"
 #include "engine/history/evaluator.h"
 #include "engine/history/leases.h"
 #include "engine/late/table.h"
@@ -74,7 +75,7 @@ class QuerySource final : public TxnSource {
     const std::string_view start = known_end == nullptr ? from : std::string_view(*known_end);
     std::string run_end(start);
     std::size_t tombstones = 0;
-    bool is_in_run = uses_runs;
+    bool is_in_run = uses_runs && range.pattern.empty();  // the keys in between may be present
     const auto take = [&](std::string_view key, const RowView& row, bool is_present) {
       is_in_run = is_in_run && row.tombstone();
       if (is_present) return visit(key, {row.value, row.version, row.expiry_ms});
@@ -85,7 +86,7 @@ class QuerySource final : public TxnSource {
       return visit(key, {.ends_page = start != from && tombstones > limits_.tombstones_after_run});
     };
     const MapLimit page{.rows = rows, .bytes = kScanPage.bytes};
-    absl::Status scanned = range.keys_only ? rows_.ForEachHeader(start, range.to, page, take)
+    absl::Status scanned = range.keys_only ? ForEachHeader(start, range, page, take, visit)
                                            : rows_.ForEachStored(start, range.to, page, take);
     if (scanned.ok() && uses_runs && (known_end != nullptr || tombstones > page_rows_))
       runs_->Add(from, run_end);
@@ -96,6 +97,25 @@ class QuerySource final : public TxnSource {
   void ForgetKeys() { keys_.clear(); }
 
  private:
+  absl::Status ForEachHeader(std::string_view from, const RangeOp& range, MapLimit page,
+                             RowOverlay::Visitor take, Visitor visit) const {
+    // Afterwards every key is wanted, so that the page soon ends.
+    constexpr std::uint64_t kStepsPerRow = 256;
+    std::uint64_t steps = range.pattern.empty() ? 0 : kStepsPerRow * page.rows;
+    bool has_skipped = false;
+    const auto is_wanted = [&](std::string_view key) {
+      const bool wanted = steps == 0 || MatchesGlobWithin(range.pattern, key, steps) || steps == 0;
+      has_skipped |= !wanted;
+      return wanted;
+    };
+    const std::optional<std::string> rest = rows_.LendHeaders(from, range.to, is_wanted, take);
+    if (!rest) return absl::OkStatus();
+    if (!has_skipped || *rest == from) return rows_.ForEachStored(*rest, range.to, page, take);
+    // Only the first rows of the range were loaded for this page.
+    visit(*rest, {.ends_page = true});
+    return absl::OkStatus();
+  }
+
   // Leaves `found` as it is if the key is absent.
   absl::Status Read(std::string_view key, TxnRow& found) {
     const absl::StatusOr<std::string_view> stored = rows_.Peek(key, last_);

@@ -42,9 +42,9 @@ class DamageTrap final : public MapPort {
                 ReadNeed need) const override {
     store_.Prefetch(space, keys, need);
   }
-  void LendRows(const MapSpace& space, std::string_view from, std::string_view to,
-                RowVisitor visit) const override {
-    store_.LendRows(space, from, to, visit);
+  bool LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                WantedKeys is_wanted, RowVisitor visit) const override {
+    return store_.LendRows(space, from, to, is_wanted, visit);
   }
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;
   absl::Status Drop(const MapSpace& space) override { return store_.Drop(space); }

@@ -98,19 +98,20 @@ absl::Status RowOverlay::ForEachStored(std::string_view from, std::string_view t
   return ScanPages(from, scan_page, take);
 }
 
-absl::Status RowOverlay::ForEachHeader(std::string_view from, std::string_view to,
-                                       MapLimit first_page, Visitor visit) const {
-  if (!to.empty() && to <= from) return absl::OkStatus();
+std::optional<std::string> RowOverlay::LendHeaders(std::string_view from, std::string_view to,
+                                                   WantedKeys is_wanted, Visitor visit) const {
+  if (!to.empty() && to <= from) return std::nullopt;
   std::string next(from);
   bool is_done = false;
-  map_.LendRows(space_, from, to, [&](std::string_view key, std::string_view stored) {
+  const auto take = [&](std::string_view key, std::string_view stored) {
     RowView row;
     if (!DecodeRow(stored, row)) return false;
     is_done = !visit(key, row, !row.tombstone() && !IsOver(row.expiry_ms, date_ms_));
     next.assign(key).push_back('\0');
     return !is_done;
-  });
-  return is_done ? absl::OkStatus() : ForEachStored(next, to, first_page, visit);
+  };
+  if (map_.LendRows(space_, from, to, is_wanted, take) || is_done) return std::nullopt;
+  return next;
 }
 
 absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view from,
@@ -122,9 +123,10 @@ absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view
     return !first;
   };
   // The first row is usually present.
-  if (absl::Status scanned = ForEachHeader(from, to, {.rows = 4, .bytes = 4096}, visit);
-      !scanned.ok())
-    return scanned;
+  if (const std::optional<std::string> rest = LendHeaders(from, to, AnyKey, visit)) {
+    const absl::Status scanned = ForEachStored(*rest, to, {.rows = 4, .bytes = 4096}, visit);
+    if (!scanned.ok()) return scanned;
+  }
   for (auto slot = Ordered().lower_bound(from); slot != ordered_->end(); ++slot) {
     if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
     if (slot->second->present()) return std::string(slot->first);

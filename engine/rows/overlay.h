@@ -145,9 +145,10 @@ class RowOverlay {
       absl::FunctionRef<bool(std::string_view key, const RowView& row, bool is_present)>;
   absl::Status ForEachStored(std::string_view from, std::string_view to, MapLimit first_page,
                              Visitor visit) const;
-  // The same for a visitor that needs only the size of a value, and does not call the map. Cached rows are not copied.
-  absl::Status ForEachHeader(std::string_view from, std::string_view to, MapLimit first_page,
-                             Visitor visit) const;
+  // The same for the first rows that are cached, without a copy; see `MapPort::LendRows`. The visitor needs only the size of a
+  // value, and does not call the map. Returns the key from which to continue; nullopt if the range or the visitor has ended.
+  std::optional<std::string> LendHeaders(std::string_view from, std::string_view to,
+                                         WantedKeys is_wanted, Visitor visit) const;
   // The stored row as of now, without keeping it; empty if there is none. Valid until the next call of the overlay or the map.
   absl::StatusOr<std::string_view> Peek(std::string_view key, std::string& copy) const;
   // For a merged walk over the stored and the changed rows.

@@ -9,8 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
+#include "engine/base/glob.h"
 #include "net/api/call.h"
-#include "net/resp/glob.h"
 #include "net/resp/string_commands.h"
 #include "net/resp/table.h"
 

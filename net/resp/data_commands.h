@@ -36,6 +36,7 @@ struct TxnDraft {
 // For a reader of the range that ignores values. Below cluster version 8 it still gets them.
 inline RangeOp RangeOfKeys(const NodeView& view, RangeOp range) {
   range.keys_only = view.cluster_version() >= kClusterVersion8;
+  if (!range.keys_only) range.pattern = {};
   return range;
 }
 

@@ -4,13 +4,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/base/glob.h"
 #include "engine/kv/prefix.h"
 #include "engine/kv/txn.h"
 #include "engine/rows/collection.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
 #include "net/resp/data_commands.h"
-#include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
 namespace quorate {
@@ -28,12 +28,15 @@ constexpr std::uint64_t kMostComparisons = 2'000'000;
 struct KeySpan {
   std::string from;
   std::string to;
+  std::string pattern = {};
 };
 
 // `previous`: of the command's page before, if any. A state that includes it is new enough, so only the first page needs a quorum.
 service::Execute ReadOfKeys(const Session& call, const KeySpan& range, std::uint64_t limit,
                             const service::Result* previous = nullptr) {
-  service::Execute read{{RangeOfKeys(call.node().view, {range.from, range.to, limit})}};
+  service::Execute read{{RangeOfKeys(
+      call.node().view,
+      {.from = range.from, .to = range.to, .limit = limit, .pattern = range.pattern})}};
   if (Token token;
       previous != nullptr && Decode(service::TokenOf(previous->outcome).bytes(), token)) {
     read.consistency = service::Consistency::kLocal;
@@ -54,7 +57,8 @@ struct ScanWords {
   // Only keys that begin as the pattern does can match.
   KeySpan Candidates() const {
     const std::string prefix = pattern.substr(0, pattern.find_first_of("*?[\\"));
-    return {prefix, EndOfPrefix(prefix)};
+    const bool all_match = pattern == prefix + '*';
+    return {prefix, EndOfPrefix(prefix), all_match ? "" : pattern};
   }
 };
 

@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "engine/base/glob.h"
 #include "net/resp/collection_commands.h"
-#include "net/resp/glob.h"
 #include "net/resp/own_commands.h"
 
 namespace quorate {

@@ -5,7 +5,7 @@
 #include <set>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "net/resp/glob.h"
+#include "engine/base/glob.h"
 #include "net/resp/sentinel.h"
 
 namespace quorate {

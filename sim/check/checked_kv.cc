@@ -69,10 +69,24 @@ absl::StatusOr<LentRow> CheckedKv::Lend(std::string_view key, ReadNeed need,
   return row;
 }
 
-void CheckedKv::LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const {
+bool CheckedKv::LendRows(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                         LentRowVisitor visit) const {
+  std::set<std::string, std::less<>> refused;
+  const auto filter = [&](std::string_view key) {
+    const bool wanted = is_wanted(key);
+    if (!wanted) refused.emplace(key);
+    return wanted;
+  };
   std::string next(from);
-  backend().LendRows(from, to, [&](std::string_view key, std::string_view value, bool& verified) {
-    const std::vector<KvRow> expected = reference_.Scan(next, to, {.rows = 1, .bytes = 1})->rows;
+  const auto next_row = [&] {
+    for (;; next += '\0') {
+      std::vector<KvRow> rows = reference_.Scan(next, to, {.rows = 1, .bytes = 1})->rows;
+      if (rows.empty() || !refused.contains(rows.front().key)) return rows;
+      next = rows.front().key;
+    }
+  };
+  const auto check = [&](std::string_view key, std::string_view value, bool& verified) {
+    const std::vector<KvRow> expected = next_row();
     const bool is_next = !expected.empty() && expected.front().key == key;
     if (is_next && reference_.corrupt_keys().contains(expected.front().key)) return false;
     verdicts_.Expect(Check::kBackendResult, is_next && expected.front().value == value, [&] {
@@ -80,7 +94,12 @@ void CheckedKv::LendRows(std::string_view from, std::string_view to, LentRowVisi
     });
     next = std::string(key) + '\0';
     return visit(key, value, verified);
+  };
+  const bool has_all = backend().LendRows(from, to, filter, check);
+  verdicts_.Expect(Check::kBackendResult, !has_all || next_row().empty(), [&] {
+    return absl::StrCat(name_, " does not lend the written rows from key ", HexKey(next));
   });
+  return has_all;
 }
 
 absl::StatusOr<KvPage> CheckedKv::Scan(std::string_view from, std::optional<std::string_view> to,

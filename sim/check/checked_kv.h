@@ -26,7 +26,8 @@ class CheckedKv : public Kv {
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const final;
   absl::StatusOr<LentRow> Lend(std::string_view key, ReadNeed need, std::string& copy) const final;
-  void LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const final;
+  bool LendRows(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                LentRowVisitor visit) const final;
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const final {
     backend().Prefetch(keys, need);
   }

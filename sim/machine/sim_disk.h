@@ -308,10 +308,10 @@ class SimMap final : public MapPort {
     EndLoan();
     store_.Prefetch(space, keys, need);
   }
-  void LendRows(const MapSpace& space, std::string_view from, std::string_view to,
-                RowVisitor visit) const override {
+  bool LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                WantedKeys is_wanted, RowVisitor visit) const override {
     EndLoan();
-    store_.LendRows(space, from, to, visit);
+    return store_.LendRows(space, from, to, is_wanted, visit);
   }
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;

@@ -187,7 +187,7 @@ absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std
 
 // Rows lie anywhere in memory, so they are prefetched in batches. These grow, because many scans need only a few.
 bool BufferedKv::ForEachKnownKey(
-    std::string_view from, std::string_view to, ExpectRows expect,
+    std::string_view from, std::string_view to, WantedKeys is_wanted, ExpectRows expect,
     absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const {
   constexpr std::size_t kMaxBatch = 64;
   absl::InlinedVector<std::string_view, kMaxBatch> keys;
@@ -202,23 +202,25 @@ bool BufferedKv::ForEachKnownKey(
     return continues;
   };
   const bool is_known = known_.ForEach(from, to, [&](std::string_view key) {
-    keys.push_back(key);
+    if (is_wanted(key)) keys.push_back(key);
     return keys.size() < batch || visit_batch();
   });
   return !visit_batch() || is_known;
 }
 
-void BufferedKv::LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const {
-  ForEachKnownKey(from, to, &RowCache::ExpectHeaders,
-                  [&](std::string_view key, std::uint32_t hash) {
-                    PackedRow* const row = cache_.Find(key, hash);
-                    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
-                    if (!value) return false;
-                    bool is_verified = row->is_verified;
-                    const bool continues = visit(key, *value, is_verified);
-                    row->is_verified = is_verified;
-                    return continues;
-                  });
+bool BufferedKv::LendRows(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                          LentRowVisitor visit) const {
+  bool continues = true;
+  const auto lend = [&](std::string_view key, std::uint32_t hash) {
+    PackedRow* const row = cache_.Find(key, hash);
+    const OptionalBytes value = row == nullptr ? std::nullopt : row->value();
+    if (!value) return continues = false;
+    bool is_verified = row->is_verified;
+    continues = visit(key, *value, is_verified);
+    row->is_verified = is_verified;
+    return continues;
+  };
+  return ForEachKnownKey(from, to, is_wanted, &RowCache::ExpectHeaders, lend) && continues;
 }
 
 std::optional<bool> BufferedKv::VisitCachedPage(
@@ -228,7 +230,7 @@ std::optional<bool> BufferedKv::VisitCachedPage(
   bool has_rows = true;
   bool more = false;
   const bool is_known =
-      ForEachKnownKey(from, to, expect, [&](std::string_view key, std::uint32_t hash) {
+      ForEachKnownKey(from, to, AnyKey, expect, [&](std::string_view key, std::uint32_t hash) {
         more = page.rows == limit.rows || (page.rows > 0 && page.bytes >= limit.bytes);
         if (more) return false;
         const PackedRow* const row = cache_.Find(key, hash);

@@ -37,7 +37,8 @@ class BufferedKv final : public Kv {
                                std::string& copy) const override;
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override;
-  void LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const override;
+  bool LendRows(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                LentRowVisitor visit) const override;
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override;
   void SetSummarizer(const Summarizer& summarizer) override { cache_.SetSummarizer(summarizer); }
   absl::Status Write(KvBatch batch) override;
@@ -99,8 +100,9 @@ class BufferedKv final : public Kv {
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
   using ExpectRows = decltype(&RowCache::Expect);
-  // As `KnownRanges::ForEach`, with the hash of each key.
-  bool ForEachKnownKey(std::string_view from, std::string_view to, ExpectRows expect,
+  // As `KnownRanges::ForEach`, with the hash of each key that is wanted.
+  bool ForEachKnownKey(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                       ExpectRows expect,
                        absl::FunctionRef<bool(std::string_view, std::uint32_t)> visit) const;
   // Returns `KvPage::more`; nullopt if the page needs the disk, whatever it has visited.
   std::optional<bool> VisitCachedPage(std::string_view from, std::string_view to, KvLimit limit,

@@ -52,8 +52,9 @@ class GapCache final : public Kv {
                                std::string& copy) const override {
     return kv_.Lend(key, need, copy);
   }
-  void LendRows(std::string_view from, std::string_view to, LentRowVisitor visit) const override {
-    kv_.LendRows(SkipGap(from), to, visit);
+  bool LendRows(std::string_view from, std::string_view to, WantedKeys is_wanted,
+                LentRowVisitor visit) const override {
+    return kv_.LendRows(SkipGap(from), to, is_wanted, visit);
   }
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override {
     kv_.Prefetch(keys, need);

@@ -209,16 +209,17 @@ absl::StatusOr<LentRow> MapStore::Lend(const MapSpace& space, std::string_view k
   return row;
 }
 
-void MapStore::LendRows(const MapSpace& space, std::string_view from, std::string_view to,
-                        RowVisitor visit) const {
+bool MapStore::LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                        WantedKeys is_wanted, RowVisitor visit) const {
   const std::string prefix = TablePrefix(space, Table::kRow);
   const auto lend = [&](std::string_view key, std::string_view sealed, bool& is_verified) {
     is_verified = is_verified || Unseal(key, sealed, seed_).has_value();
     return is_verified &&
            visit(key.substr(prefix.size()), sealed.substr(0, sealed.size() - kSealBytes));
   };
-  kv_->LendRows(prefix + std::string(from),
-                to.empty() ? AfterPrefix(prefix) : prefix + std::string(to), lend);
+  const auto filter = [&](std::string_view key) { return is_wanted(key.substr(prefix.size())); };
+  return kv_->LendRows(prefix + std::string(from),
+                       to.empty() ? AfterPrefix(prefix) : prefix + std::string(to), filter, lend);
 }
 
 void MapStore::Prefetch(const MapSpace& space, std::span<const std::string_view> keys,

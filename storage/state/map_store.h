@@ -27,8 +27,8 @@ class MapStore final : public MapPort {
                                                  std::string_view key) const override;
   absl::StatusOr<LentRow> Lend(const MapSpace& space, std::string_view key, ReadNeed need,
                                std::string& copy) const override;
-  void LendRows(const MapSpace& space, std::string_view from, std::string_view to,
-                RowVisitor visit) const override;
+  bool LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                WantedKeys is_wanted, RowVisitor visit) const override;
   void Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
                 ReadNeed need) const override;
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,

@@ -1,10 +1,12 @@
 // Ranges of an eventual namespace skip the tombstones that they have passed before, and never a row.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <random>
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "engine/base/glob.h"
 #include "tests/engine/kv_testing.h"
 
 namespace quorate::kv_tombstone_runs_test {
@@ -18,7 +20,19 @@ class CountingMap : public FakeMap {
     if (page.ok()) scanned_rows += page->rows.size();
     return page;
   }
+  bool LendRows(const MapSpace& space, std::string_view from, std::string_view to,
+                WantedKeys is_wanted, RowVisitor visit) const override {
+    const MapPage page =
+        FakeMap::Scan(space, Table::kRow, from, to.empty() ? std::nullopt : std::optional(to),
+                      {.rows = 100'000, .bytes = 1 << 30})
+            .value();
+    return std::ranges::all_of(page.rows, [&](const MapRow& row) {
+      return row.key < cached_below && (!is_wanted(row.key) || visit(row.key, row.value));
+    });
+  }
+
   mutable std::size_t scanned_rows = 0;
+  std::string cached_below;
 };
 
 struct Queue {
@@ -66,6 +80,39 @@ TEST(TombstoneRunsTest, AConsumerPassesEachTombstoneOnce) {
     ASSERT_EQ(queue.Page("q:").rows.at(0).key, Job(i));
     EXPECT_LE(queue.map.scanned_rows, 10U);
     queue.Write(DeleteTxn(Job(i)));
+  }
+}
+
+// Whatever is cached, the pages have each matching key once. The keys that they skip are not taken for tombstones.
+TEST(TombstoneRunsTest, APatternHidesOnlyKeysThatDoNotMatch) {
+  constexpr std::size_t kJobs = 600;
+  const auto is_present = [](std::size_t job) { return job % 200 >= 150 || job % 50 == 1; };
+  Queue queue(4);
+  for (std::size_t i = 0; i < kJobs; ++i)
+    queue.Write(is_present(i) ? PutTxn(Job(i), "v") : DeleteTxn(Job(i)));
+  for (const std::size_t cached : {kJobs, std::size_t{170}, std::size_t{3}, std::size_t{0}}) {
+    queue.map.cached_below = Job(cached);
+    for (const std::string_view pattern : {"*0", "*[02468]", "*59?", "none", "*"}) {
+      std::vector<std::string> expected;
+      for (std::size_t i = 0; i < kJobs; ++i) {
+        if (is_present(i) && MatchesGlob(pattern, Job(i))) expected.push_back(Job(i));
+      }
+      std::vector<std::string> found;
+      std::size_t returned = 0;
+      for (std::optional<std::string> from = ""; from;) {
+        const RangeOp range{.from = *from, .to = "", .keys_only = true, .pattern = pattern};
+        const Txn txn{.compares = {}, .then = {range}, .otherwise = {}};
+        const OpResult page = queue.machine.Answer(txn).value().results.at(0);
+        returned += page.rows.size();
+        for (const ReplyRow& row : page.rows) {
+          if (MatchesGlob(pattern, row.key)) found.push_back(row.key);
+        }
+        ASSERT_NE(page.value, from);
+        from = page.value;
+      }
+      EXPECT_EQ(found, expected) << pattern << " " << cached;
+      EXPECT_TRUE(returned == 0 || cached < kJobs || pattern != "none");
+    }
   }
 }
 

@@ -192,6 +192,8 @@ TEST(KvTxn, ARangeOfKeysHasNoValuesAndLongerPages) {
   EXPECT_EQ(page.rows.at(1).version, At(2));
   for (const ReplyRow& row : page.rows) EXPECT_EQ(row.value, "");
   EXPECT_EQ(bed.Do(batch).results.at(0), page) << "in the log";
+  const RangeOp filtered{.from = "", .to = "", .keys_only = true, .pattern = "b*"};
+  EXPECT_EQ(bed.Do(BatchOf({TxnOf({filtered})})).results.at(0), page);
 }
 
 TEST(KvTxn, AVersionOpTellsTheVersionOfTheWrittenRows) {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "net/resp/glob.h"
+#include "engine/base/glob.h"
 #include "net/resp/sentinel.h"
 #include "net/resp/table.h"
 #include "tests/node/test_client.h"

@@ -4,6 +4,7 @@
 usage: protocols_test.py QUORATE_NODE
 """
 import base64
+import fnmatch
 import sys
 import unittest
 
@@ -67,6 +68,19 @@ class ProtocolsTest(unittest.TestCase):
         self.cluster.start(leader)
         wait_until_ready(self.cluster.nodes, leader)
         self.check_with_each_protocol()
+
+    def test_patterns_find_the_same_keys_whether_or_not_they_are_cached(self):
+        keys = [b'job:%d' % number for number in range(3000)]
+        with self.cluster.nodes.client(1, NAMESPACE) as client:
+            for first in range(0, len(keys), 100):
+                client.retry('MSET', *(word for key in keys[first:first + 100] for word in (key, 'v')))
+            for pattern in (b'*7', b'*:1?', b'job:[12]?3*', b'*none', b'*7'):
+                expected = sorted(key for key in keys if fnmatch.fnmatchcase(key, pattern))
+                cursor, scanned = None, []
+                while cursor != b'0':
+                    cursor, page = client.retry('SCAN', cursor or 0, 'MATCH', pattern, 'COUNT', 20)
+                    scanned += page
+                self.assertEqual((scanned, client.retry('KEYS', pattern)), (expected, expected), pattern)
 
     def test_mode_switches_lose_no_write(self):
         self.write_with_each_protocol(1, 'before')

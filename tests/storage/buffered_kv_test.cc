@@ -496,13 +496,31 @@ TEST_F(Lists, ListedRowsAreLentUntilOneIsUnknownAndStayVerified) {
   const std::vector<KvRow> expected = kv_.Scan(StoredKey(0), StoredKey(100), kAll)->rows;
   for (const bool is_second : {false, true}) {
     std::vector<KvRow> rows;
-    kv_.LendRows(StoredKey(0), StoredKey(200),
-                 [&](std::string_view key, std::string_view value, bool& is_verified) {
-                   EXPECT_EQ(std::exchange(is_verified, true), is_second);
-                   rows.push_back({std::string(key), std::string(value)});
-                   return true;
-                 });
+    const bool has_all =
+        kv_.LendRows(StoredKey(0), StoredKey(200), AnyKey,
+                     [&](std::string_view key, std::string_view value, bool& is_verified) {
+                       EXPECT_EQ(std::exchange(is_verified, true), is_second);
+                       rows.push_back({std::string(key), std::string(value)});
+                       return true;
+                     });
     EXPECT_EQ(rows, expected);
+    EXPECT_FALSE(has_all);
+  }
+}
+
+TEST_F(Lists, OnlyWantedRowsAreLent) {
+  Fill(2000);
+  List();
+  for (const bool continues : {true, false}) {
+    std::vector<std::string> keys;
+    const bool has_all = kv_.LendRows(
+        StoredKey(10), StoredKey(1500), [](std::string_view key) { return key.ends_with("0998"); },
+        [&](std::string_view key, std::string_view /*value*/, bool& /*is_verified*/) {
+          keys.emplace_back(key);
+          return continues;
+        });
+    EXPECT_EQ(keys, std::vector{StoredKey(998)});
+    EXPECT_EQ(has_all, continues);
   }
 }
 

@@ -1,4 +1,4 @@
-// net/resp/glob.h — patterns as clients of Redis write them.
+// engine/base/glob.h — patterns as clients of Redis write them.
 //
 // Model: `*` any bytes, `?` one, `[a-z_]` one of these, `[^…]` none of them, `\x` the byte itself. All of the text has to match.
 //   Bytes are bytes: a zero is one, too. Cost: at most their lengths multiplied.

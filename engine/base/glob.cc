@@ -1,4 +1,4 @@
-#include "net/resp/glob.h"
+#include "engine/base/glob.h"
 
 #include <algorithm>
 
