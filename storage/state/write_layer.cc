@@ -253,11 +253,11 @@ std::vector<KvRowView> WriteLayer::Rows() const {
       ordered.push_back(at.row());
   }
   // In key order, the rows are scattered over the layer's memory.
-  constexpr std::size_t kRowsAhead = 12;
+  constexpr std::size_t kPrefetchedRows = 12;
   std::vector<KvRowView> rows;
   rows.reserve(ordered.size());
   for (std::size_t i = 0; i < ordered.size(); ++i) {
-    if (i + kRowsAhead < ordered.size()) __builtin_prefetch(ordered[i + kRowsAhead]);
+    if (i + kPrefetchedRows < ordered.size()) __builtin_prefetch(ordered[i + kPrefetchedRows]);
     rows.push_back({ordered[i]->key(), ordered[i]->value()});
   }
   return rows;
