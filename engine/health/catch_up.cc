@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "engine/eventual/era_members.h"
+#include "engine/health/health_monitor.h"
 #include "engine/raft/quorum.h"
 
 namespace quorate {
@@ -232,6 +233,8 @@ void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime no
   const bool is_led = raft.leader() != NodeId() &&
                       (raft.log().TermAt(raft.commit()) == raft.term() ||
                        now - raft.leader_changed_at() > replica.options().election_timeout_max * 2);
+  const bool was_reported_leaderless =
+      group.unled_since <= now - HealthMonitor::AlarmAfter(replica.options());
   group.unled_since = is_led ? kNever : std::min(group.unled_since, now);
 
   // Checking and flushing a large snapshot takes long. A disk that hangs meanwhile has an alarm of its own.
@@ -244,13 +247,13 @@ void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime no
     const VersionVector merged = era->logs().merged();
     for (const OriginAt& at : merged.origins()) progress += at.seq.value();
   }
-  // Behind a fence, a follower's own clients wait for those entries too.
-  const bool awaits_commits = raft.leads() || raft.mode().phase > Phase::kPredrain;
-  const bool lacks = group.round || (awaits_commits && raft.applied() < raft.log().last().index);
+  // Behind a fence, every replica lacks the entry that ends the pause, whether or not it has heard of it.
+  const bool lacks = group.round || raft.mode().phase > Phase::kPredrain ||
+                     (raft.leads() && raft.applied() < raft.log().last().index);
   const bool has_gained = std::exchange(group.progress, progress) != progress;
-  group.stalled_since = !lacks || !is_led ? kNever
-                        : has_gained      ? now
-                                          : std::min(group.stalled_since, now);
+  // A mere change of leader does not restart the time, or repeated changes would hide a stall for good.
+  if (!lacks || has_gained || was_reported_leaderless) group.stalled_since = kNever;
+  if (lacks) group.stalled_since = std::min(group.stalled_since, now);
 }
 
 // A member that stays silent is loading, or in another era: it is not waited for, as long as a majority has reported.
@@ -319,7 +322,9 @@ Duration CatchUp::LagOf(GroupId group, MonoTime now) const {
 
 Duration CatchUp::StalledFor(GroupId group, MonoTime now) const {
   const auto found = groups_.find(group);
-  if (found == groups_.end() || found->second.stalled_since == kNever) return {};
+  if (found == groups_.end() || found->second.stalled_since == kNever ||
+      found->second.unled_since != kNever)
+    return {};
   return now - std::max(found->second.stalled_since, snapshot_progress_at_);
 }
 
