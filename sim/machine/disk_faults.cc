@@ -143,7 +143,8 @@ bool DiskFaults::MayRestore() const {
 
 risk::Rollback DiskFaults::RiskOfRollback() const {
   return {id_, image_->applied,
-          image_->is_intact && image_->stores.log.contains(StoreKey(LogTag::kPastBoots))};
+          image_->is_intact && image_->marks.has_cluster_id &&
+              image_->stores.log.contains(StoreKey(LogTag::kPastBoots))};
 }
 
 bool DiskFaults::RestoreWholeDisk(RestoreKind kind) {
@@ -230,6 +231,7 @@ void DiskFaults::UpdateMarks(const Replica& replica) {
       if (raft.recovery().is_contradicted()) marks_.contradicted.insert(group);
     }
   }
+  marks_.has_cluster_id |= replica.cluster_id() != ClusterId();
   if (replica.durable_write() != replica.last_write()) return;
   marks_.waits = marks_.waits || replica.cluster_version() >= kClusterVersion8;
   marks_.is_copy = marks_.is_copy && !replica.has_recovered();

@@ -26,6 +26,7 @@ struct DiskMarks {
   bool is_copy = false;            // DATA/log/birth does not match
   std::set<GroupId> contradicted;  // DATA/CONTRADICTED
   bool waits = false;              // its catalogue has cluster version 8
+  bool has_cluster_id = false;
 };
 
 // A copy of a node's whole disk.

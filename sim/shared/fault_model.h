@@ -45,7 +45,7 @@ struct Rollback {
   NodeId node;
   // What the node had applied when the copy was taken. A group that is missing counts from its start.
   std::map<GroupId, Index> applied;
-  // The node had lost no data, and its peers counted its writes.
+  // The node had lost no data, knew the cluster's ID, and its peers counted its writes.
   bool is_copy_usable = false;
   bool needs_witnesses = false;  // the node neither notices it by itself, nor waits
 };
