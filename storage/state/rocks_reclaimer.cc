@@ -94,8 +94,10 @@ std::optional<std::string> FirstLiveKey(rocksdb::DB& db, const std::string& from
   return row->status().ok() ? std::optional(to) : std::nullopt;
 }
 
-// A sample can miss a few large rows, but the stored size up to the first live row is known.
+// A sample can miss a few large rows, but the stored size up to the first live row is known. Finding that row reads all the
+// garbage before it, which is not worth it if the estimate can hardly grow.
 Garbage RefineEstimate(rocksdb::DB& db, Garbage garbage) {
+  if (garbage.bytes * 4 >= ApproximateBytes(db, garbage.from, garbage.to) * 3) return garbage;
   const std::string first = FirstLiveKey(db, garbage.from, garbage.to).value_or(garbage.from);
   garbage.bytes = std::max(garbage.bytes, ApproximateBytes(db, garbage.from, first));
   return garbage;
