@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::uint64_t kRowsOfScan = 10;  // where the client does not say
 constexpr std::uint64_t kRowsOfSample = 100;
+constexpr std::uint64_t kRowsOfSampleStep = 10;  // of a page that only leads to the next one
 constexpr int kPagesOfSample = 6;
 constexpr std::size_t kReplyBytesPerKey = 8;
 constexpr std::size_t kMostPattern = 4096;
@@ -141,8 +142,9 @@ void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing,
 // Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
 void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left,
                const service::Result* previous = nullptr) {
+  const std::uint64_t rows = !best || pages_left == 0 ? kRowsOfSample : kRowsOfSampleStep;
   call.SubmitStep(
-      ReadOfKeys(call, {std::move(from), ""}, kRowsOfSample, previous),
+      ReadOfKeys(call, {std::move(from), ""}, rows, previous),
       [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
         if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
         const OpResult& page = api::OnlyResult(result);
