@@ -142,7 +142,8 @@ const Field kFields[] = {
     {"max_clients", "maximum number of client connections; further connections are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
     {"io_threads",
-     "number of threads for the sockets and TLS of client connections; with 0, the event loop does "
+     "number of threads for the sockets, TLS and HTTP/2 of client connections; with 0, the event "
+     "loop does "
      "that work; \"auto\" is one for every four cores, up to four",
      [](Settings& s) {
        return Place(Automatic{&s.io_threads, [] { return AutomaticIoThreads(ReadCoreLimit()); },

@@ -48,17 +48,6 @@ bool HasTooManyFields(std::string_view bytes, const google::protobuf::Descriptor
   return count > kMaxFields;
 }
 
-// Returns the new bytes, which are zero.
-std::uint8_t* Extend(PooledBytes& out, std::size_t bytes) {
-  out.append(bytes, '\0');
-  return reinterpret_cast<std::uint8_t*>(out.data() + out.size() - bytes);
-}
-
-void WritePrefix(std::size_t bytes, std::uint8_t* zeros) {
-  for (std::size_t i = kMessagePrefixBytes - 1; i > 0; --i, bytes >>= 8)
-    zeros[i] = static_cast<std::uint8_t>(bytes);
-}
-
 }  // namespace
 
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
@@ -90,19 +79,11 @@ ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
   return {.used = kMessagePrefixBytes + size};
 }
 
-void AppendMessagePrefix(std::size_t bytes, PooledBytes& out) {
-  WritePrefix(bytes, Extend(out, kMessagePrefixBytes));
-}
-
-void AppendMessage(const google::protobuf::Message& message, PooledBytes& out) {
-  const std::size_t size = message.ByteSizeLong();
-  std::uint8_t* const at = Extend(out, kMessagePrefixBytes + size);
-  WritePrefix(size, at);
-  message.SerializeWithCachedSizesToArray(at + kMessagePrefixBytes);
-}
-
-void AppendMessagePart(const google::protobuf::Message& part, PooledBytes& out) {
-  part.SerializeWithCachedSizesToArray(Extend(out, part.ByteSizeLong()));
+char* WriteMessagePrefix(std::size_t bytes, char* at) {
+  at[0] = 0;  // not compressed
+  for (std::size_t i = kMessagePrefixBytes - 1; i > 0; --i, bytes >>= 8)
+    at[i] = static_cast<char>(bytes);
+  return at + kMessagePrefixBytes;
 }
 
 std::optional<Duration> ParseTimeout(std::string_view text) {

@@ -26,10 +26,15 @@ struct ParsedMessage {
 // Parses the first message of `bytes`. An oversized one is refused as soon as its prefix is there.
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
                            google::protobuf::Message& message);
-void AppendMessagePrefix(std::size_t bytes, PooledBytes& out);
-void AppendMessage(const google::protobuf::Message& message, PooledBytes& out);
-// Without a prefix.
-void AppendMessagePart(const google::protobuf::Message& part, PooledBytes& out);
+// For a message of so many bytes. Returns the end of the prefix.
+char* WriteMessagePrefix(std::size_t bytes, char* at);
+
+// Returns the new bytes, which the caller must fill.
+char* ExtendString(auto& text, std::size_t bytes) {
+  const std::size_t size = text.size() + bytes;
+  text.resize_and_overwrite(size, [size](char* /*data*/, std::size_t /*room*/) { return size; });
+  return text.data() + size - bytes;
+}
 
 // The value of grpc-timeout, at most a year.
 std::optional<Duration> ParseTimeout(std::string_view text);

@@ -30,7 +30,8 @@ class Server::Connection final : public Waiter,
       : Holder(server.memory_),
         server_(server),
         id_(id),
-        socket_(server.sockets_.Open(Stream(std::move(fd), TlsOf(server)), kBytesPerRead, *this)),
+        socket_(server.sockets_.Open(Stream(std::move(fd), TlsOf(server)), kBytesPerRead, *this,
+                                     FilterOf(server))),
         peer_{PeerOf(socket_->fd()), LocalAddressOf(socket_->fd())} {
     peer_.is_tls = server.tls_ != nullptr;
     SetDeadline(kTimeToLogIn);
@@ -64,7 +65,7 @@ class Server::Connection final : public Waiter,
   bool Flush() {
     bool has_more = protocol_ != nullptr;
     if (socket_->queued() > 0 && !socket_->Flush()) return false;
-    for (int i = 0; has_more && i < kWritesAtOnce && !socket_->is_blocked(); ++i) {
+    for (int i = 0; has_more && i < kWritesAtOnce && may_produce(); ++i) {
       has_more = protocol_->Produce(socket_->out(), kBytesPerWrite);
       if (!socket_->Flush()) return false;
     }
@@ -95,8 +96,7 @@ class Server::Connection final : public Waiter,
   void Abort() {
     if (protocol_ == nullptr || is_closed()) return;
     protocol_->Abort();
-    if (!socket_->is_blocked())
-      protocol_->Produce(socket_->out(), socket_->out().size() + kBytesOfGoaway);
+    if (may_produce()) protocol_->Produce(socket_->out(), socket_->out().size() + kBytesOfGoaway);
     socket_->Flush();
   }
 
@@ -136,6 +136,11 @@ class Server::Connection final : public Waiter,
     return tls;
   }
 
+  static StreamFilterFactory FilterOf(const Server& server) {
+    return server.sockets_.has_threads() ? Http2FilterFactory(server.node_.settings) : nullptr;
+  }
+  bool may_produce() const { return is_filtered_ || !socket_->is_blocked(); }
+
   // false: the connection cannot be served.
   bool Receive(std::string_view bytes) {
     if (is_ending_ || bytes.empty()) return true;
@@ -147,7 +152,8 @@ class Server::Connection final : public Waiter,
     if (first_bytes_.size() < kHttp2Prefix.size()) return true;
     peer_.certificate_name = socket_->PeerCommonName();
     if (first_bytes_.starts_with(kHttp2Prefix)) {
-      protocol_ = MakeHttp2(*server_.scheduler_, peer_, *this);
+      is_filtered_ = server_.sockets_.has_threads();
+      protocol_ = (is_filtered_ ? MakeFilteredHttp2 : MakeHttp2)(*server_.scheduler_, peer_, *this);
     } else if (first_bytes_[0] >= 'A' && first_bytes_[0] <= 'Z' &&
                server_.HasDescriptors(Gateway::kDescriptorsPerConnection)) {
       protocol_ = server_.gateway_->Connect(peer_, *this);
@@ -172,6 +178,7 @@ class Server::Connection final : public Waiter,
   std::string first_bytes_;
   std::unique_ptr<Protocol> protocol_;
   std::optional<std::multimap<MonoTime, std::uint64_t>::iterator> deadline_;
+  bool is_filtered_ = false;  // its HTTP/2 session is on an I/O thread
   bool wants_input_ = true;
   bool is_ending_ = false;
   bool has_sent_all_ = false;

@@ -72,13 +72,14 @@ ClientSockets::ClientSockets(Poller& loop, std::vector<Poller> thread_pollers)
 ClientSockets::~ClientSockets() = default;
 
 std::unique_ptr<ClientSocket> ClientSockets::Open(Stream stream, std::size_t read_bytes,
-                                                  Waiter& waiter) {
+                                                  Waiter& waiter, StreamFilterFactory make_filter) {
   if (threads_.empty()) {
+    REQUIRE(make_filter == nullptr);
     return std::make_unique<LoopSocket>(loop_, std::move(stream),
                                         std::span(room_).first(read_bytes), waiter);
   }
   const auto& thread = *std::ranges::min_element(threads_, {}, &ThreadedSockets::size);
-  return thread->Open(std::move(stream), read_bytes, waiter);
+  return thread->Open(std::move(stream), read_bytes, waiter, std::move(make_filter));
 }
 
 void ClientSockets::Dispatch() {

@@ -32,8 +32,10 @@ IoThread::~IoThread() {
   eventfd_write(shared_.poller.wake_fd(), 1);
 }
 
-std::shared_ptr<SocketPump> IoThread::NewPump(Stream stream, std::size_t read_bytes) {
-  return std::make_shared<SocketPump>(shared_, std::move(stream), read_bytes);
+std::shared_ptr<SocketPump> IoThread::NewPump(Stream stream, std::size_t read_bytes,
+                                              StreamFilterFactory make_filter) {
+  return std::make_shared<SocketPump>(shared_, std::move(stream), read_bytes,
+                                      std::move(make_filter));
 }
 
 void IoThread::Post(SocketPumps& pumps) { Enqueue(pumps, ordered_, shared_.poller.wake_fd()); }

@@ -28,7 +28,8 @@ class IoThread {
   TransitBytes& output() { return shared_.output; }
 
   // It does nothing until it is posted.
-  std::shared_ptr<SocketPump> NewPump(Stream stream, std::size_t read_bytes);
+  std::shared_ptr<SocketPump> NewPump(Stream stream, std::size_t read_bytes,
+                                      StreamFilterFactory make_filter);
   // These have new orders. Empties the list.
   void Post(SocketPumps& pumps);
   // Appends those that have new reports.

@@ -3,12 +3,22 @@
 #include <algorithm>
 #include <optional>
 
+#include "net/transport/move_bytes.h"
+
 namespace quorate {
 namespace {
 
 constexpr std::size_t kUncountedBytes = std::size_t{64} << 10;
 constexpr std::size_t kScarceReadBytes = std::size_t{4} << 10;
-constexpr std::size_t kMaxCopiedBytes = std::size_t{4} << 10;
+// Of one filter, before other connections have their turn:
+constexpr std::size_t kFilteredBytesPerWrite = std::size_t{256} << 10;
+constexpr int kFilteredWritesAtOnce = 16;
+constexpr std::size_t kMaxKeptRecordBytes = std::size_t{256} << 10;
+
+void ClearRecords(std::string& records) {
+  records.clear();
+  if (records.capacity() > kMaxKeptRecordBytes) records.shrink_to_fit();
+}
 
 }  // namespace
 
@@ -19,34 +29,25 @@ std::size_t SocketMailbox::Backlog() const {
   return is_blocked || bytes > kUncountedBytes ? bytes : 0;
 }
 
-void MoveBytes(std::string& from, std::string& to) {
-  if (from.capacity() <= kMaxCopiedBytes) {
-    to += from;
-    return from.clear();
-  }
-  std::string taken = std::exchange(from, std::string());
-  if (to.empty()) {
-    to.swap(taken);
-  } else {
-    to += taken;
-  }
-}
-
 void SocketPump::OnReady(Readiness ready) {
   if (!stream_.fd().is_open()) return;
   const std::shared_ptr<SocketPump> alive = shared_from_this();
+  if (make_filter_) filter_ = std::exchange(make_filter_, nullptr)(thread_.pool);
   std::unique_lock lock(mailbox_.mutex);
   const std::size_t taken = mailbox_.outgoing.size();
-  MoveBytes(mailbox_.outgoing, stream_.out());
+  MoveBytes(mailbox_.outgoing, filter_ ? thread_.records : stream_.out());
   mailbox_.unsent_bytes = stream_.queued();
   const SocketOrders orders = mailbox_.orders;
   const std::size_t incoming = mailbox_.incoming.size();
   lock.unlock();
+  if (filter_) filter_->Send(thread_.records);
+  ClearRecords(thread_.records);
   thread_.output.Remove(taken);
   if (orders.closes) {
     thread_.input.Remove(incoming);
     Unwatch();
-    stream_.Flush();
+    Flush();
+    filter_.reset();
     return stream_.Close();
   }
   ends_.has_peer_ended |= ready.to_end;
@@ -56,9 +57,16 @@ void SocketPump::OnReady(Readiness ready) {
   ends_.is_broken |= has_ended && !has_ended_sending_;
   const std::size_t limit = MaxIncoming();
   const bool reads = ready.to_read && orders.reads && incoming < limit && !ends_.is_broken;
-  const std::string_view received = reads ? Receive(limit - incoming) : std::string_view();
+  std::string_view received = reads ? Receive(limit - incoming) : std::string_view();
+  const bool is_filtered = filter_ && (received.empty() || filter_->Receive(received));
   Send(orders);
+  if (filter_) {
+    MoveBytes(filter_->input(), thread_.records);
+    received = thread_.records;
+    if (!is_filtered) filter_.reset();
+  }
   const Readiness wants = Report(received);
+  ClearRecords(thread_.records);
   if (ends_.is_broken || (has_ended && !wants.to_read)) return Unwatch();
   Watch(wants);
 }
@@ -75,13 +83,20 @@ std::string_view SocketPump::Receive(std::size_t max_bytes) {
   return got.value_or(std::string_view());
 }
 
-void SocketPump::Send(const SocketOrders& orders) {
-  if (ends_.is_broken) return;
-  if (stream_.queued() > 0 && !stream_.Flush()) {
-    ends_.is_broken = true;
-    return;
+void SocketPump::Flush() {
+  const auto flush = [this] { ends_.is_broken |= stream_.queued() > 0 && !stream_.Flush(); };
+  flush();
+  has_more_ = filter_ && !has_sent_close_notify_;
+  for (int i = 0; i < kFilteredWritesAtOnce; ++i) {
+    if (!has_more_ || stream_.is_blocked() || ends_.is_broken) return;
+    has_more_ = filter_->Produce(stream_.out(), kFilteredBytesPerWrite);
+    flush();
   }
-  if (stream_.queued() > 0) return;
+}
+
+void SocketPump::Send(const SocketOrders& orders) {
+  if (!ends_.is_broken) Flush();
+  if (ends_.is_broken || stream_.queued() > 0) return;
   if (orders.sends_close_notify && !std::exchange(has_sent_close_notify_, true))
     stream_.SendCloseNotify();
   if (orders.ends_sending && stream_.queued() == 0 && !std::exchange(has_ended_sending_, true))
@@ -105,8 +120,8 @@ Readiness SocketPump::Report(std::string_view received) {
                         mailbox_.Backlog() != mailbox_.known_backlog;
   if (has_news && !std::exchange(mailbox_.is_reported, true))
     thread_.reported.push_back(shared_from_this());
-  return {.to_read = mailbox_.is_reading,
-          .to_write = mailbox_.is_blocked,
+  return {.to_read = mailbox_.is_reading && (!filter_ || filter_->wants_input()),
+          .to_write = mailbox_.is_blocked || has_more_,
           .to_end = !ends_.has_peer_ended};
 }
 

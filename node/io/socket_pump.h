@@ -2,6 +2,7 @@
 //
 // Model: the event loop writes orders into the mailbox, and the thread writes reports. Each side is woken only if the
 //   other has left it something to do, so a reply that the kernel takes at once costs the loop no further iteration.
+//   With a filter, the mailbox holds that filter's records instead of the client's bytes.
 // Limits: it reads no more while the mailbox holds `read_bytes`, or 4 KiB if the thread's mailboxes together are over their
 //   limit. Up to 64 KiB on their way to a socket that has room count as sent.
 // Threads: `mailbox` under its mutex, and `fd` until the order to close, from both. All else belongs to the I/O thread.
@@ -14,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "net/transport/stream_filter.h"
 #include "net/transport/tcp.h"
 #include "node/io/transit_bytes.h"
 #include "node/poller.h"
@@ -56,9 +58,6 @@ struct SocketMailbox {
   bool is_reported = false;  // the loop will look at the mailbox
 };
 
-// Appends `from` to `to`, and empties it. A large buffer changes hands, so that idle connections keep only small ones.
-void MoveBytes(std::string& from, std::string& to);
-
 class SocketPump final : public Waiter, public std::enable_shared_from_this<SocketPump> {
  public:
   // What the pumps of one thread share.
@@ -68,11 +67,16 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
     std::vector<std::shared_ptr<SocketPump>> reported;  // to be passed to the loop
     TransitBytes input = {};                            // in all mailboxes
     TransitBytes output = {};
+    BlockPool pool = {};       // for the filters
+    std::string records = {};  // on their way to or from a filter; empty between pumps
   };
 
   // `thread` must outlive the order to close.
-  SocketPump(Thread& thread, Stream stream, std::size_t read_bytes)
-      : thread_(thread), stream_(std::move(stream)), read_bytes_(read_bytes) {}
+  SocketPump(Thread& thread, Stream stream, std::size_t read_bytes, StreamFilterFactory make_filter)
+      : thread_(thread),
+        stream_(std::move(stream)),
+        read_bytes_(read_bytes),
+        make_filter_(std::move(make_filter)) {}
 
   SocketMailbox& mailbox() { return mailbox_; }
   const Fd& fd() const { return stream_.fd(); }
@@ -84,6 +88,7 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
   std::size_t MaxIncoming();
   // Returns what it has read.
   std::string_view Receive(std::size_t max_bytes);
+  void Flush();
   void Send(const SocketOrders& orders);
   // Returns what to wait for.
   Readiness Report(std::string_view received);
@@ -93,6 +98,9 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
   Thread& thread_;
   Stream stream_;
   const std::size_t read_bytes_;
+  StreamFilterFactory make_filter_;  // until the thread first runs the pump
+  std::unique_ptr<StreamFilter> filter_;
+  bool has_more_ = false;  // the filter has, to send
   SocketMailbox mailbox_;
   std::shared_ptr<SocketPump> self_;  // set while the poller refers to it
   Readiness watched_;

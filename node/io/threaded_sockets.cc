@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <mutex>
 
+#include "net/transport/move_bytes.h"
+
 namespace quorate {
 
 class ThreadedSockets::Socket final : public ClientSocket {
@@ -137,8 +139,10 @@ class ThreadedSockets::Socket final : public ClientSocket {
 };
 
 std::unique_ptr<ClientSocket> ThreadedSockets::Open(Stream stream, std::size_t read_bytes,
-                                                    Waiter& waiter) {
-  return std::make_unique<Socket>(*this, thread_.NewPump(std::move(stream), read_bytes), waiter);
+                                                    Waiter& waiter,
+                                                    StreamFilterFactory make_filter) {
+  return std::make_unique<Socket>(
+      *this, thread_.NewPump(std::move(stream), read_bytes, std::move(make_filter)), waiter);
 }
 
 ThreadedSockets::Socket* ThreadedSockets::Find(const std::shared_ptr<SocketPump>& pump) const {

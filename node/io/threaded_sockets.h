@@ -23,7 +23,8 @@ class ThreadedSockets {
   ThreadedSockets(const ThreadedSockets&) = delete;
   ThreadedSockets& operator=(const ThreadedSockets&) = delete;
 
-  std::unique_ptr<ClientSocket> Open(Stream stream, std::size_t read_bytes, Waiter& waiter);
+  std::unique_ptr<ClientSocket> Open(Stream stream, std::size_t read_bytes, Waiter& waiter,
+                                     StreamFilterFactory make_filter);
   std::size_t size() const { return open_.size(); }
 
   // Calls the waiters of the sockets that have news or are ready.

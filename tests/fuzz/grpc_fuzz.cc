@@ -15,6 +15,7 @@ namespace quorate::fuzz {
 namespace {
 
 constexpr char kConnection = 'c';
+constexpr char kFilteredConnection = 'f';
 constexpr char kMessage = 'm';
 constexpr char kJson = 'j';
 
@@ -78,6 +79,24 @@ class Port final : public rpc::Protocol::Owner {
       Run();
       std::string out;
       http2->Produce(out, std::size_t{1} << 20);
+    }
+  }
+
+  // As with an I/O thread, which is always one step behind the calls.
+  void ConnectThroughFilter(std::string_view bytes) {
+    const std::unique_ptr<StreamFilter> filter =
+        rpc::Http2FilterFactory(scheduler_.node().settings)(scheduler_.pool());
+    const std::unique_ptr<rpc::Protocol> calls = MakeFilteredHttp2(scheduler_, peer_, *this);
+    for (const std::string_view piece :
+         {bytes.substr(0, bytes.size() / 2), bytes.substr(bytes.size() / 2), std::string_view()}) {
+      if (!filter->Receive(piece)) return;
+      std::string records;
+      calls->Produce(records, SIZE_MAX);
+      filter->Send(records);
+      std::string out;
+      filter->Produce(out, std::size_t{1} << 20);
+      if (!filter->input().empty()) calls->Receive(std::exchange(filter->input(), {}));
+      Run();
     }
   }
 
@@ -154,7 +173,8 @@ std::vector<std::string> Examples() {
     const bool is_valid = google::protobuf::TextFormat::ParseFromString(text, message.get());
     REQUIRE(is_valid);
     examples.push_back(kMessage + path + " " + message->SerializeAsString());
-    examples.push_back(kConnection + ConnectionWith(path, message->SerializeAsString()));
+    for (const char kind : {kConnection, kFilteredConnection})
+      examples.push_back(kind + ConnectionWith(path, message->SerializeAsString()));
   }
   return examples;
 }
@@ -167,6 +187,8 @@ bool Try(std::string_view bytes) {
   Port port;
   if (bytes[0] == kJson) {
     port.Post(path, body);
+  } else if (bytes[0] == kFilteredConnection) {
+    port.ConnectThroughFilter(rest);
   } else {
     port.Connect(bytes[0] == kMessage ? ConnectionWith(path, body) : std::string(rest));
   }
