@@ -230,9 +230,8 @@ class Nghttp2Session final : public Http2Session {
   }
 
   void Shut() override {
-    nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE,
-                          nghttp2_session_get_last_proc_stream_id(session_), NGHTTP2_NO_ERROR,
-                          nullptr, 0);
+    last_stream_ = std::min(last_stream_, nghttp2_session_get_last_proc_stream_id(session_));
+    nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, last_stream_, NGHTTP2_NO_ERROR, nullptr, 0);
   }
   void Abort() override { Terminate(NGHTTP2_ENHANCE_YOUR_CALM); }
 
@@ -261,6 +260,8 @@ class Nghttp2Session final : public Http2Session {
   }
 
   void StartStream(Http2StreamId id) {
+    // The library accepts streams until the GOAWAY has left, but that will tell the client that it may repeat this call.
+    if (id > last_stream_) return;
     Response& response = responses_.emplace_front(id, responses_.get_allocator().pool());
     response.position = responses_.begin();
     nghttp2_session_set_stream_user_data(session_, id, &response);
@@ -402,6 +403,8 @@ class Nghttp2Session final : public Http2Session {
   MethodCache methods_;
   RequestHead head_;  // that is arriving
   std::size_t header_bytes_ = 0;
+  std::optional<std::string> unparsed_;    // while it is paused
+  Http2StreamId last_stream_ = INT32_MAX;  // that it may start
   bool is_aborted_ = false;
   bool has_failed_ = false;
 };

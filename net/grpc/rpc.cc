@@ -100,6 +100,7 @@ void Rpc::Start() {
         Code::kUnimplemented,
         GenericError("this node does not serve the etcd API; set etcd_namespace to turn it on"));
   }
+  if (is_shut_ && method_->streams_responses) return Fail(ShuttingDown());
   name_space_ = method_->is_etcd ? settings.etcd_namespace : kWholeCluster;
   users_edition_ = scheduler_.users_edition();
   if (method_->is_etcd && method_->streams_responses && metadata_.requires_leader)
