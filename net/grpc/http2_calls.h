@@ -26,6 +26,7 @@ class Http2Calls final : public Http2Requests {
   void OnInputEnd(Http2StreamId id) override;
   void OnSent(Http2StreamId id, std::size_t bytes) override;
   void OnClosed(Http2StreamId id) override { streams_.erase(id); }
+  void OnPing(const Http2Ping& ping) override { link_.responses->AnswerPing(ping); }
 
   // Destroys the streams that have nothing left to do. Requires: no call is running.
   void ForgetDone();

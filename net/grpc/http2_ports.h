@@ -5,6 +5,7 @@
 //   The calls forget a stream once they have ended its response and less than `kMaxUnconfirmedBytes` of it are unconfirmed.
 //   The session reports nothing more about such a stream, so a small response needs no message back.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -16,6 +17,7 @@
 namespace quorate::rpc {
 
 using Http2StreamId = std::int32_t;
+using Http2Ping = std::array<std::uint8_t, 8>;
 
 inline constexpr unsigned kHttpOk = 200;
 
@@ -50,6 +52,10 @@ class Http2Requests {
   // Confirms so many more bytes of the response's body.
   virtual void OnSent(Http2StreamId id, std::size_t bytes) = 0;
   virtual void OnClosed(Http2StreamId id) = 0;
+  // The calls answer it, so that a client's keepalive notices an event loop that hangs.
+  virtual void OnPing(const Http2Ping& ping) = 0;
+  // The session should parse no further header for now. A compressed one can grow to hundreds of times its size.
+  virtual bool is_full() const { return false; }
 };
 
 // From the calls to the session.
@@ -65,6 +71,7 @@ class Http2Responses {
   virtual void EndCall(Http2StreamId id, const Status& status, unsigned http_status) = 0;
   // The client may send so many more bytes.
   virtual void OpenWindow(Http2StreamId id, std::size_t bytes) = 0;
+  virtual void AnswerPing(const Http2Ping& ping) = 0;
   // As in `Protocol`.
   virtual void Shut() = 0;
   virtual void Abort() = 0;

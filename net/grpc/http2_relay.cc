@@ -13,7 +13,7 @@
 namespace quorate::rpc {
 namespace {
 
-enum class RequestRecord : std::uint8_t { kHead, kData, kInputEnd, kSent, kClosed, kState };
+enum class RequestRecord : std::uint8_t { kHead, kData, kInputEnd, kSent, kClosed, kPing, kState };
 enum class ResponseRecord : std::uint8_t {
   kBeginBody,
   kBody,
@@ -21,6 +21,7 @@ enum class ResponseRecord : std::uint8_t {
   kSuccess,
   kEndCall,
   kOpenWindow,
+  kPingAnswer,
   kShut,
   kAbort
 };
@@ -83,6 +84,8 @@ void ReplayRequest(Decoder& in, Http2Requests& requests, Http2SessionState& stat
       return requests.OnSent(id, in.Varint());
     case RequestRecord::kClosed:
       return requests.OnClosed(id);
+    case RequestRecord::kPing:
+      return requests.OnPing(ReadPlain<Http2Ping>(in));
     case RequestRecord::kState:
       state = {.waiting_bytes = in.Varint(), .is_over = in.U8() != 0};
       return;
@@ -114,6 +117,8 @@ void ReplayResponse(Decoder& in, Http2Responses& responses) {
     }
     case ResponseRecord::kOpenWindow:
       return responses.OpenWindow(id, in.Varint());
+    case ResponseRecord::kPingAnswer:
+      return responses.AnswerPing(ReadPlain<Http2Ping>(in));
     case ResponseRecord::kShut:
       return responses.Shut();
     case ResponseRecord::kAbort:
@@ -149,6 +154,11 @@ void Http2RequestWriter::OnSent(Http2StreamId id, std::size_t bytes) {
 
 void Http2RequestWriter::OnClosed(Http2StreamId id) {
   BeginRecord(RequestRecord::kClosed, id, records_);
+}
+
+void Http2RequestWriter::OnPing(const Http2Ping& ping) {
+  Encoder out = BeginRecord(RequestRecord::kPing, 0, records_);
+  WritePlain(ping, out);
 }
 
 void Http2RequestWriter::SetState(const Http2SessionState& state) {
@@ -192,6 +202,11 @@ void Http2ResponseWriter::EndCall(Http2StreamId id, const Status& status, unsign
 
 void Http2ResponseWriter::OpenWindow(Http2StreamId id, std::size_t bytes) {
   BeginRecord(ResponseRecord::kOpenWindow, id, records_).Varint(bytes);
+}
+
+void Http2ResponseWriter::AnswerPing(const Http2Ping& ping) {
+  Encoder out = BeginRecord(ResponseRecord::kPingAnswer, 0, records_);
+  WritePlain(ping, out);
 }
 
 void Http2ResponseWriter::Shut() { BeginRecord(ResponseRecord::kShut, 0, records_); }

@@ -26,6 +26,9 @@ class Http2RequestWriter final : public Http2Requests {
   void OnInputEnd(Http2StreamId id) override;
   void OnSent(Http2StreamId id, std::size_t bytes) override;
   void OnClosed(Http2StreamId id) override;
+  void OnPing(const Http2Ping& ping) override;
+  bool is_full() const override { return records_.size() >= max_bytes_; }
+  void set_max_bytes(std::size_t bytes) { max_bytes_ = bytes; }
   // Writes a record only if the state has changed.
   void SetState(const Http2SessionState& state);
 
@@ -43,6 +46,7 @@ class Http2ResponseWriter final : public Http2Responses {
   void EndBody(Http2StreamId id) override;
   void EndCall(Http2StreamId id, const Status& status, unsigned http_status) override;
   void OpenWindow(Http2StreamId id, std::size_t bytes) override;
+  void AnswerPing(const Http2Ping& ping) override;
   void Shut() override;
   void Abort() override;
 

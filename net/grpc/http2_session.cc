@@ -152,6 +152,7 @@ class Nghttp2Session final : public Http2Session {
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, OnFrameSent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnStreamClosed);
     nghttp2_option_set_no_auto_window_update(options, 1);
+    nghttp2_option_set_no_auto_ping_ack(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
     // The library would reset a stream whose :authority is no host name, as that of etcd's Go client up to 3.5.0.
     nghttp2_option_set_no_http_messaging(options, 1);
@@ -227,6 +228,11 @@ class Nghttp2Session final : public Http2Session {
 
   void OpenWindow(Http2StreamId id, std::size_t bytes) override {
     nghttp2_session_consume_stream(session_, id, bytes);
+  }
+
+  // The library refuses once too many answers are unsent.
+  void AnswerPing(const Http2Ping& ping) override {
+    if (nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, ping.data()) != 0) Abort();
   }
 
   void Shut() override {
@@ -372,6 +378,8 @@ class Nghttp2Session final : public Http2Session {
   static int OnFrame(nghttp2_session* /*session*/, const nghttp2_frame* frame, void* user) {
     if (IsRequest(*frame)) SelfOf(user).StartStream(frame->hd.stream_id);
     if (EndsStream(*frame)) SelfOf(user).requests_.OnInputEnd(frame->hd.stream_id);
+    if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0)
+      SelfOf(user).requests_.OnPing(std::to_array(frame->ping.opaque_data));
     return 0;
   }
 
