@@ -50,7 +50,8 @@ class Http2Filter final : public StreamFilter {
  public:
   Http2Filter(const Http2Limits& limits, BlockPool& pool) : limits_(limits), pool_(pool) {}
 
-  bool Receive(std::string_view bytes) override {
+  bool Receive(std::string_view bytes, std::size_t max_input_bytes) override {
+    requests_.set_max_bytes(max_input_bytes);
     if (session_ != nullptr) {
       session_->Receive(bytes);
       return true;
@@ -66,6 +67,7 @@ class Http2Filter final : public StreamFilter {
     session_->Receive(first);
     return true;
   }
+  bool is_paused() const override { return session_ != nullptr && session_->is_paused(); }
   void Send(std::string_view records) override {
     if (!records.empty()) ReplayResponses(records, *session_);
   }

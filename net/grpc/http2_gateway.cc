@@ -7,6 +7,9 @@
 namespace quorate::rpc {
 namespace {
 
+// The rest stays with the call, which reads no further rows meanwhile. A whole piece fills the stream, so `OnSpace` follows.
+constexpr std::size_t kGatewayBytesAtOnce = 2 * kMaxUnconfirmedBytes;
+
 class GatewayStream final : public Http2Stream {
  public:
   GatewayStream(Http2Link& link, Http2StreamId id, RequestHead head)
@@ -32,9 +35,11 @@ class GatewayStream final : public Http2Stream {
     const std::optional<unsigned> status = call_.http_status();
     if (status && !std::exchange(has_responded_, true)) BeginBody(*status, call_.content_type());
     if (has_responded_ && accepts_output()) {
-      if (head_.method != "HEAD") Append(call_.output());
-      call_.Consume(call_.output().size());
-      if (call_.is_finished()) EndBody();
+      if (head_.method == "HEAD") call_.Consume(call_.output().size());
+      const std::string_view piece = call_.output().substr(0, kGatewayBytesAtOnce);
+      Append(piece);
+      call_.Consume(piece.size());
+      if (call_.output().empty() && call_.is_finished()) EndBody();
     }
     SetWeight(call_.weight());
     link().owner.Touch();

@@ -2,8 +2,8 @@
 //
 // Model: a method may take effect at once, or later on another thread (http2_relay.h), but always in order. So a half ignores
 //   what it is told about a stream that it no longer has.
-//   The calls forget a stream once they have ended its response and less than `kMaxUnconfirmedBytes` of it are unconfirmed.
-//   The session reports nothing more about such a stream, so a small response needs no message back.
+//   The calls forget a stream when they end a response of less than `kMaxUnconfirmedBytes`, so that needs no message back.
+//   They keep a larger one, and so its share of the response budget, until the session has closed it.
 #pragma once
 #include <array>
 #include <cstddef>

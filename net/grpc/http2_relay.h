@@ -36,6 +36,7 @@ class Http2RequestWriter final : public Http2Requests {
 
  private:
   std::string records_;
+  std::size_t max_bytes_ = 0;
   Http2SessionState state_;
 };
 

@@ -109,7 +109,7 @@ struct Response {
   Response(Http2StreamId stream, BlockPool& pool) : id(stream), body(PoolAllocator<char>(pool)) {}
 
   std::size_t unsent() const { return body.size() - sent; }
-  bool is_forgotten() const { return has_ended && unsent() + unreported < kMaxUnconfirmedBytes; }
+  bool is_forgotten() const { return has_ended && total_bytes < kMaxUnconfirmedBytes; }
   std::size_t weight() const { return body.size() + (has_ended ? kHttp2StreamBytes : 0); }
 
   // Returns how many bytes it has copied.
@@ -127,6 +127,7 @@ struct Response {
 
   const Http2StreamId id;
   PooledBytes body;
+  std::size_t total_bytes = 0;
   std::size_t sent = 0;        // of `body`
   std::size_t unreported = 0;  // sent, but not confirmed to the calls
   bool has_begun = false;
@@ -176,10 +177,16 @@ class Nghttp2Session final : public Http2Session {
   Nghttp2Session& operator=(const Nghttp2Session&) = delete;
 
   void Receive(std::string_view bytes) override {
-    const auto* const data = reinterpret_cast<const std::uint8_t*>(bytes.data());
-    if (!has_failed_ && !is_aborted_ && nghttp2_session_mem_recv(session_, data, bytes.size()) < 0)
-      Terminate(NGHTTP2_PROTOCOL_ERROR);
+    const std::optional<std::string> unparsed = std::exchange(unparsed_, std::nullopt);
+    REQUIRE(!unparsed || bytes.empty());
+    if (has_failed_ || is_aborted_ || (bytes.empty() && !unparsed)) return;
+    if (unparsed) bytes = *unparsed;
+    const ssize_t used = nghttp2_session_mem_recv(
+        session_, reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+    if (used < 0) return Terminate(NGHTTP2_PROTOCOL_ERROR);
+    if (unparsed_) unparsed_ = bytes.substr(static_cast<std::size_t>(used));
   }
+  bool is_paused() const override { return unparsed_.has_value(); }
 
   bool Produce(std::string& out, std::size_t max_bytes) override {
     while (out.size() < max_bytes && !has_failed_) {
@@ -206,6 +213,7 @@ class Nghttp2Session final : public Http2Session {
     if (!response->has_begun)
       Begin(*response, std::array{ConstantHeaderOf(":status", "200"), GrpcContentType()});
     Resume(*response);
+    response->total_bytes += bytes;
     waiting_bytes_ += bytes;
     return ExtendString(response->body, bytes);
   }
@@ -248,7 +256,9 @@ class Nghttp2Session final : public Http2Session {
     return has_failed_ ||
            (nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0);
   }
-  std::size_t waiting_bytes() const override { return waiting_bytes_; }
+  std::size_t waiting_bytes() const override {
+    return waiting_bytes_ + (unparsed_ ? unparsed_->size() : 0);
+  }
 
  private:
   static nghttp2_nv GrpcContentType() {
@@ -304,7 +314,7 @@ class Nghttp2Session final : public Http2Session {
     waiting_bytes_ -= response.weight();
     const std::size_t count = response.Take(buffer);
     waiting_bytes_ += response.weight();
-    if (response.unreported >= kBytesPerConfirmation && !response.is_forgotten())
+    if (response.unreported >= kBytesPerConfirmation && !response.has_ended)
       requests_.OnSent(response.id, std::exchange(response.unreported, 0));
     if (response.unsent() == 0 && response.has_ended) {
       flags |= NGHTTP2_DATA_FLAG_EOF | (response.status ? NGHTTP2_DATA_FLAG_NO_END_STREAM : 0);
@@ -365,7 +375,9 @@ class Nghttp2Session final : public Http2Session {
     self.header_bytes_ += name_size + value_size + kHeaderOverheadBytes;
     if (self.header_bytes_ > kMaxHeaderListBytes) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     AddHeader(TextOf(name, name_size), TextOf(value, value_size), self.methods_, self.head_);
-    return 0;
+    if (!self.requests_.is_full()) return 0;
+    self.unparsed_.emplace();
+    return NGHTTP2_ERR_PAUSE;
   }
 
   static int OnData(nghttp2_session* session, std::uint8_t /*flags*/, std::int32_t id,

@@ -22,12 +22,14 @@ class Http2Session : public Http2Responses {
   static std::unique_ptr<Http2Session> Make(const Http2Limits& limits, BlockPool& pool,
                                             Http2Requests& requests);
 
-  // As in `Protocol`.
+  // It pauses if `Http2Requests::is_full`. To continue, call it with no bytes.
   virtual void Receive(std::string_view bytes) = 0;
+  virtual bool is_paused() const = 0;
+  // As in `Protocol`.
   virtual bool Produce(std::string& out, std::size_t max_bytes) = 0;
   virtual bool wants_input() const = 0;
   virtual bool is_over() const = 0;
-  // The memory of the responses that are not sent yet.
+  // The memory of the responses that are not sent yet, and of input that is not parsed yet.
   virtual std::size_t waiting_bytes() const = 0;
 };
 

@@ -3,12 +3,10 @@
 namespace quorate::rpc {
 
 void Http2Stream::OnSent(std::size_t bytes) {
-  REQUIRE(bytes <= unconfirmed_);
   const bool was_full = !accepts_output();
-  unconfirmed_ -= bytes;
-  if (!was_full || !accepts_output()) return;
-  if (has_ended_) return link_.done.push_back(id_);
-  OnSpace();
+  confirmed_bytes_ += bytes;
+  REQUIRE(confirmed_bytes_ <= response_bytes_);
+  if (was_full && accepts_output() && !has_ended_) OnSpace();
 }
 
 void Http2Stream::BeginBody(unsigned http_status, std::string_view content_type) {
@@ -17,7 +15,7 @@ void Http2Stream::BeginBody(unsigned http_status, std::string_view content_type)
 
 char* Http2Stream::Extend(std::size_t bytes) {
   if (has_ended_) return nullptr;
-  unconfirmed_ += bytes;
+  response_bytes_ += bytes;
   return link_.responses->Extend(id_, bytes);
 }
 
@@ -40,7 +38,7 @@ void Http2Stream::OpenWindow(std::size_t bytes) {
 
 bool Http2Stream::End() {
   if (std::exchange(has_ended_, true)) return false;
-  if (accepts_output()) link_.done.push_back(id_);
+  if (response_bytes_ < kMaxUnconfirmedBytes) link_.done.push_back(id_);
   return true;
 }
 

@@ -44,7 +44,7 @@ class Http2Stream {
  protected:
   // `accepts_output` has become true again.
   virtual void OnSpace() = 0;
-  bool accepts_output() const { return unconfirmed_ < kMaxUnconfirmedBytes; }
+  bool accepts_output() const { return response_bytes_ - confirmed_bytes_ < kMaxUnconfirmedBytes; }
 
   // As in `Http2Responses`. After the end they do nothing.
   void BeginBody(unsigned http_status, std::string_view content_type);
@@ -68,7 +68,8 @@ class Http2Stream {
   Http2Link& link_;
   const Http2StreamId id_;
   bool has_ended_ = false;
-  std::size_t unconfirmed_ = 0;  // of the response
+  std::size_t response_bytes_ = 0;
+  std::size_t confirmed_bytes_ = 0;
   std::size_t weight_ = 0;
 };
 

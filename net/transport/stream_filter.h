@@ -19,7 +19,9 @@ class StreamFilter {
   virtual ~StreamFilter() = default;
 
   // false: the client speaks another protocol. `input` then has all its bytes, and the filter has no further use.
-  virtual bool Receive(std::string_view bytes) = 0;
+  // It may pause once `input` has `max_input_bytes`. To continue, call it with no bytes.
+  virtual bool Receive(std::string_view bytes, std::size_t max_input_bytes) = 0;
+  virtual bool is_paused() const = 0;
   virtual void Send(std::string_view records) = 0;
   // Appends bytes for the client, and stops once `out` has about `max_bytes`. Returns whether there may be more.
   virtual bool Produce(std::string& out, std::size_t max_bytes) = 0;

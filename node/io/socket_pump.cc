@@ -56,11 +56,14 @@ void SocketPump::OnReady(Readiness ready) {
   const bool has_ended = ready.to_read && !watched_.to_read;
   ends_.is_broken |= has_ended && !has_ended_sending_;
   const std::size_t limit = MaxIncoming();
-  const bool reads = ready.to_read && orders.reads && incoming < limit && !ends_.is_broken;
+  const bool has_room = orders.reads && incoming < limit && !ends_.is_broken;
+  const bool reads = has_room && ready.to_read && !is_filter_paused();
   std::string_view received = reads ? Receive(limit - incoming) : std::string_view();
-  const bool is_filtered = filter_ && (received.empty() || filter_->Receive(received));
+  const bool is_filtered = filter_ && (!has_room || filter_->Receive(received, limit - incoming));
   Send(orders);
   if (filter_) {
+    // Its end would never be read, and the loop would be told of it again and again.
+    ends_.is_read_over |= ends_.has_peer_ended && !filter_->wants_input();
     MoveBytes(filter_->input(), thread_.records);
     received = thread_.records;
     if (!is_filtered) filter_.reset();
@@ -113,8 +116,8 @@ Readiness SocketPump::Report(std::string_view received) {
   mailbox_.unsent_bytes = stream_.queued();
   const bool was_blocked = std::exchange(mailbox_.is_blocked, stream_.is_blocked());
   mailbox_.has_sent_close_notify = has_sent_close_notify_;
-  mailbox_.is_reading =
-      mailbox_.orders.reads && !ends_.is_read_over && mailbox_.incoming.size() < MaxIncoming();
+  mailbox_.is_reading = mailbox_.orders.reads && !ends_.is_read_over && !is_filter_paused() &&
+                        mailbox_.incoming.size() < MaxIncoming();
   const bool has_news = std::exchange(mailbox_.ends, ends_) != ends_ || !received.empty() ||
                         mailbox_.is_blocked != was_blocked ||
                         mailbox_.Backlog() != mailbox_.known_backlog;

@@ -85,6 +85,8 @@ class SocketPump final : public Waiter, public std::enable_shared_from_this<Sock
   void OnReady(Readiness ready) override;
 
  private:
+  // The mailbox then has input, and the loop wakes the pump when it takes that.
+  bool is_filter_paused() const { return filter_ && filter_->is_paused(); }
   std::size_t MaxIncoming();
   // Returns what it has read.
   std::string_view Receive(std::size_t max_bytes);

@@ -84,12 +84,17 @@ class Port final : public rpc::Protocol::Owner {
 
   // As with an I/O thread, which is always one step behind the calls.
   void ConnectThroughFilter(std::string_view bytes) {
+    constexpr std::size_t kMaxRecordBytes = 1;  // so that it pauses
     const std::unique_ptr<StreamFilter> filter =
         rpc::Http2FilterFactory(scheduler_.node().settings)(scheduler_.pool());
     const std::unique_ptr<rpc::Protocol> calls = MakeFilteredHttp2(scheduler_, peer_, *this);
     for (const std::string_view piece :
          {bytes.substr(0, bytes.size() / 2), bytes.substr(bytes.size() / 2), std::string_view()}) {
-      if (!filter->Receive(piece)) return;
+      if (!filter->Receive(piece, kMaxRecordBytes)) return;
+      while (filter->is_paused()) {
+        calls->Receive(std::exchange(filter->input(), {}));
+        filter->Receive({}, kMaxRecordBytes);
+      }
       std::string records;
       calls->Produce(records, SIZE_MAX);
       filter->Send(records);

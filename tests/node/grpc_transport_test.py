@@ -179,6 +179,27 @@ class AbuseTest(unittest.TestCase):
         self.assertEqual([status_of(next(trailers)) for _ in streams], [(0, None)] * len(streams))
         self.assertEqual(self.evictions(), 0)
 
+    def test_a_response_keeps_its_share_of_the_memory_until_it_is_sent(self):
+        self.api.kv.Put(key=b'large', value=b'v' * 95_000)
+        connection, streams = self.connect(window=65535), range(1, 600, 2)
+        connection.send(frame(h2.WINDOW_UPDATE, 0, 0, struct.pack('>I', 1 << 30)))
+        connection.send(b''.join(call(stream, GET, message(field(2, b'large'))) for stream in streams))
+        begun = {next(one.stream for one in connection.frames() if one.type == h2.DATA)}
+        for _ in range(10):
+            time.sleep(0.1)
+            begun |= {one.stream for one in connection.sync() if one.type == h2.DATA}
+        self.assertLess(len(begun), len(streams) // 4)
+
+    def test_compressed_headers_that_expand_are_all_served(self):
+        """Each call repeats a large header by its index in HPACK's table."""
+        connection, streams = self.connect(), range(1, 4000, 2)
+        get, body = h2.header_block(GET), message(field(2, b'key'))
+        indexed, by_index = b'\x40' + h2.literal('token', 't' * 3900)[1:], b'\xbe'
+        connection.send(b''.join(frame(h2.HEADERS, h2.END_HEADERS, stream, get + (indexed if stream == 1 else by_index))
+                                 + h2.data_frames(stream, body)[0] for stream in streams))
+        trailers = (one.payload for one in connection.frames() if one.type == h2.HEADERS and one.flags & h2.END_STREAM)
+        self.assertEqual([status_of(next(trailers)) for _ in streams], [(0, None)] * len(streams))
+
     def test_many_clients_that_never_read_are_evicted(self):
         self.api.kv.Put(key=b'large', value=b'v' * (1 << 20))
         self.allowed_mb += CLIENT_MEMORY_MB  # one iteration's reads, and their copies
@@ -264,6 +285,52 @@ class LifetimeTest(unittest.TestCase):
         self.assertEqual((goaway, endings), ((10_009, 0), {10_007: (14, 'not-applied'), 10_009: (0, None)}))
         self.connection.socket.shutdown(socket.SHUT_WR)
         wait_until(lambda: self.cluster.processes[1].poll() == 0, 'the node has exited')
+
+
+class BlockedSocketTest(unittest.TestCase):
+    """The client does not read, and the node's socket is full of responses."""
+
+    def setUp(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.cluster = self.enterContext(GrpcCluster(directory, PORT + 100, 1))
+        self.cluster.create(NODE)
+        self.cluster.add_namespace('default')
+        with self.cluster.client(1) as client:
+            client.retry('SET', 'large', b'v' * (1 << 20))
+        self.connection = self.enterContext(h2.Connection(self.cluster.grpc_place(1)))
+        self.connection.send(b''.join(call(stream, GET, message(field(2, b'large'))) for stream in range(1, 40, 2)))
+        wait_until(lambda: self.metric('grpc_calls_total{code="0"}') >= 20, 'all responses are made')
+        for _ in range(5):  # the kernel takes more bytes than it reports room for
+            self.connection.send(frame(h2.PING, 0, 0, b'8 bytes.'))
+            time.sleep(0.1)
+
+    def metric(self, name):
+        return admin_api.metrics(self.cluster, 1).get(name, 0)
+
+    def test_a_client_that_ends_while_its_calls_are_held_back_is_closed(self):
+        """The node stops reading once 16,384 frames wait."""
+        bad_calls = [frame(h2.HEADERS, h2.END_HEADERS | h2.END_STREAM, stream, b'\x83') for stream in range(41, 34_041, 2)]
+        self.connection.send(b''.join(bad_calls))
+        wait_until(lambda: self.metric('grpc_calls_total{code="13"}') >= 16_384, 'the calls have failed')
+        self.connection.socket.shutdown(socket.SHUT_WR)
+        wait_until(lambda: self.metric('grpc_connections') == 0, 'the connection is closed', 20)
+
+    def test_a_call_beyond_a_goaway_that_has_not_left_is_not_applied(self):
+        def has_stopped_listening():
+            with socket.socket() as probe:
+                return probe.connect_ex(self.connection.socket.getpeername()) != 0
+
+        self.cluster.processes[1].terminate()
+        wait_until(has_stopped_listening, 'the node shuts down')
+        self.connection.send(call(41, PUT, message(field(2, b'late') + field(3, b'value'))))
+        time.sleep(0.2)
+        last_streams = [struct.unpack('>II', one.payload)[0] for one in self.connection.frames() if one.type == h2.GOAWAY]
+        self.connection.socket.shutdown(socket.SHUT_RDWR)
+        self.cluster.processes[1].wait(60)
+        self.cluster.start(NODE, 1)
+        with self.cluster.client(1) as client:
+            is_applied = client.retry('GET', 'late') is not None
+        self.assertFalse(is_applied and any(last < 41 for last in last_streams), 'the client was told that it may repeat the write')
 
 
 if __name__ == '__main__':
