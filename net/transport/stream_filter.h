@@ -1,7 +1,7 @@
 // net/transport/stream_filter.h — the half of a protocol that runs beside the socket, on an I/O thread.
 //
 // Model: it turns the client's bytes into records for the other half, and that half's records into bytes for the client. The
-//   records are its own affair; whoever carries them must not split one. It may answer the client by itself.
+//   records are opaque, and the caller must not split one. It may answer the client by itself.
 // Threads: one.
 #pragma once
 #include <cstddef>
