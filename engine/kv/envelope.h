@@ -6,7 +6,7 @@
 //   commands. A command is of one strong era: a copy that comes in a later one changes nothing.
 //   That of a named session (session_table.h) says after the era what was committed when its node took it.
 //   An entry of kind kSizedCommand has the size limits of the accepting node in front of the envelope.
-//   A submitter (late/submitter.h) precedes the command if the era has `kEnvelopeHasSubmitter` added.
+//   A submitter (late/submitter.h) precedes the command if the era has `kEnvelopeHasSubmitter` added; twice, from cluster version 8.
 // Stored: do not change the layouts.
 #pragma once
 #include <optional>
@@ -53,7 +53,7 @@ inline std::string EncodeEnvelope(SessionId session, SessionSeq seq, std::string
   }
   encoder.U64(session.value());
   encoder.U64(seq.value());
-  encoder.Varint(submitter ? era + kEnvelopeHasSubmitter : era);
+  encoder.Varint(submitter ? era + (submitter->is_version8 ? 2 : 1) * kEnvelopeHasSubmitter : era);
   if (IsNamed(session)) encoder.Varint(since.value());
   if (submitter) {
     encoder.Varint(submitter->origin.value());
@@ -71,10 +71,10 @@ inline bool DecodeEnvelope(std::string_view bytes, Envelope& envelope) {
   envelope.era = decoder.Varint();
   envelope.since = Index(IsNamed(envelope.session) ? decoder.Varint() : 0);
   envelope.submitter.reset();
-  if (envelope.era / kEnvelopeHasSubmitter == 1) {
-    envelope.era -= kEnvelopeHasSubmitter;
+  if (const std::uint64_t tag = envelope.era / kEnvelopeHasSubmitter; tag == 1 || tag == 2) {
+    envelope.era %= kEnvelopeHasSubmitter;
     envelope.submitter = {OriginId(static_cast<std::uint16_t>(decoder.Varint())),
-                          Stamp(decoder.Varint())};
+                          Stamp(decoder.Varint()), tag == 2};
   }
   envelope.command = decoder.Rest();
   return decoder.ok();

@@ -91,8 +91,13 @@ void LateApplier::OnRemove(std::string_view key, const RowOverlay::Slot& slot) {
   table_.AddMarker(key, marker);
 }
 
+// Nodes of release 0.6.0 take a forgotten cursor for the greatest timestamp, and all nodes must apply an entry alike.
 bool LateApplier::IsOvertaken(const Submitter& submitter) const {
-  return state_.LastDecided(meta_.mode.era, submitter.origin) > submitter.last_fallback;
+  const std::uint32_t era = meta_.mode.era;
+  const Stamp last = !submitter.is_version8 && state_.HasForgotten(era, submitter.origin)
+                         ? LogEnds::kForgotten.stamp
+                         : state_.LastDecided(era, submitter.origin);
+  return last > submitter.last_fallback;
 }
 
 const Submitter* LateApplier::OnCommand(const std::optional<Submitter>& submitter) {
@@ -262,6 +267,8 @@ void LateApplier::MoveCursor(const LateWrites& late, const OriginPlace& end) {
   state_.SetCursor(late.era, {late.origin, end}, late.branch,
                    IsStrongEra(late.era) ? limits_.max_fallback_cursors : 0);
   if (late.branch != NodeId()) return;
+  SOMETIMES(IsStrongEra(late.era) && state_.HasForgotten(late.era, late.origin.origin),
+            "fallback.cursor_forgotten");
   const bool holds = late.complete_at > end.seq;
   std::erase_if(state_.holds, [&](const CursorHold& hold) {
     return hold.era == late.era && hold.writer.origin == late.origin.origin &&

@@ -34,7 +34,7 @@ void LateState::SetCursor(std::uint32_t era, const OriginEnd& end, NodeId branch
 }
 
 Stamp LateState::LastDecided(std::uint32_t era, OriginId origin) const {
-  Stamp last = CursorOf(era, origin).stamp;
+  Stamp last = HasForgotten(era, origin) ? Stamp() : CursorOf(era, origin).stamp;
   if (const LogEnds* const ends = table.Find(era)) {
     for (const OriginEnd& end : ends->ends()) {
       if (end.origin.origin == origin) last = std::max(last, end.place.stamp);

@@ -100,6 +100,10 @@ struct LateState {
                  std::size_t max_writers = 0);
   // The greatest timestamp that a shared cursor of the origin has reached.
   Stamp LastDecided(std::uint32_t era, OriginId origin) const;
+  // Whether the table has dropped the shared cursor of one of the origin's logs.
+  bool HasForgotten(std::uint32_t era, OriginId origin) const {
+    return CursorOf(era, origin) == LogEnds::kForgotten;
+  }
   bool IsHeld(std::uint32_t era, OriginId origin) const;
   // Whether the cursors of this era still tell which of its entries are new.
   bool Remembers(std::uint32_t era) const {

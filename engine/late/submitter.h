@@ -12,7 +12,8 @@ namespace quorate {
 
 struct Submitter {
   OriginId origin;
-  Stamp last_fallback;  // its later fallback writes have greater timestamps
+  Stamp last_fallback;       // its later fallback writes have greater timestamps
+  bool is_version8 = false;  // if not, it is also refused once a cursor of its origin is forgotten
   friend bool operator==(const Submitter&, const Submitter&) = default;
 };
 

@@ -22,7 +22,8 @@ std::optional<Submitter> SubmitterOf(const ReplicaContext& context, const Raft& 
   if (!raft.late().fallback.is_allowed || request.session != SessionId()) return std::nullopt;
   const WriterId writer = context.view().writer();
   if (writer == WriterId()) return std::nullopt;
-  return Submitter{writer.origin, LastFallbackStamp(context.view(), raft)};
+  return Submitter{writer.origin, LastFallbackStamp(context.view(), raft),
+                   context.step.version >= kClusterVersion8};
 }
 
 void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId session,

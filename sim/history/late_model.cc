@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <limits>
 #include <utility>
 
 namespace quorate::sim {
@@ -392,11 +393,17 @@ bool LateModel::IsFull() const {
 }
 
 bool LateModel::IsOvertaken(std::uint32_t era, const Submitter& submitter) const {
-  return std::ranges::any_of(cursors_, [&](const auto& one) {
-    const auto shared = one.second.by_branch.find(NodeId());
-    return one.first.first == era && one.first.second.origin == submitter.origin &&
-           shared != one.second.by_branch.end() && shared->second.stamp > submitter.last_fallback;
-  });
+  std::size_t logs = 0;
+  for (const auto& [key, cursors] : cursors_) {
+    const auto shared = cursors.by_branch.find(NodeId());
+    if (key.first != era || key.second.origin != submitter.origin ||
+        shared == cursors.by_branch.end())
+      continue;
+    if (shared->second.stamp > submitter.last_fallback) return true;
+    if (shared->second != OriginPlace()) ++logs;
+  }
+  return !submitter.is_version8 && logs > limits_.max_fallback_cursors &&
+         submitter.last_fallback != Stamp(std::numeric_limits<std::uint64_t>::max());
 }
 
 bool LateModel::HasEntryBetween(Index after, Index upto) const {

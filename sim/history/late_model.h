@@ -100,7 +100,7 @@ class LateModel {
   const Summary& now() const { return now_; }
   const Summary& At(Index index) const { return std::prev(summaries_.upper_bound(index))->second; }
   bool IsFull() const;
-  // Whether a later fallback write of that node is decided.
+  // Whether a later fallback write of that node is decided. Version 7 assumes so once a cursor of that node is forgotten.
   bool IsOvertaken(std::uint32_t era, const Submitter& submitter) const;
   const std::map<std::string, std::vector<Touch>>& touches() const { return touches_; }
   // Whether the marker of an expiry of this key was dropped.

@@ -141,6 +141,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"fallback.command_overtaken",
        "the log refused a command that a later fallback write of its node had overtaken"},
       {"fallback.compacted_log_drained", "a drain skipped the compacted entries of a fallback log"},
+      {"fallback.cursor_forgotten",
+       "a node had more fallback logs than the cluster keeps cursors for"},
       {"fallback.drained", "a node applied the verdict of its last fallback write"},
       {"fallback.entered", "a node without a leader entered fallback"},
       {"fallback.expired_key_forgotten",

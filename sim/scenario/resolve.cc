@@ -84,7 +84,7 @@ bool MayLeaveOutMembers(const RunConfig& config) {
 // The highest value of such a field is its default.
 void DrawSmallLimits(const Variation& variation, RunConfig& config) {
   KvLimits& kv = config.cluster.options.kv;
-  const std::size_t max_markers = kv.max_markers;
+  const KvLimits given = kv;
   for (const Field& field : Fields()) {
     if (field.small == 0) continue;
     const std::uint64_t site = NameKey(field.path);
@@ -93,7 +93,10 @@ void DrawSmallLimits(const Variation& variation, RunConfig& config) {
     if (Happens(config.cluster.small_limits_parts, bits) && target.get(config) == field.high)
       target.set(config, Sample({DistKind::kLog, field.low, field.low, field.small}, Mix(bits)));
   }
-  if (MayLeaveOutMembers(config)) kv.max_markers = max_markers;  // see sim/history/late_model.h
+  if (MayLeaveOutMembers(config))
+    kv.max_markers = given.max_markers;  // see sim/history/late_model.h
+  // Beyond this limit, cluster version 7 refuses a node's writes (docs/operate/upgrades.md).
+  if (config.cluster.old_release_until_ns > 0) kv.max_fallback_cursors = given.max_fallback_cursors;
   // A majority must be able to seal a node's logs before the node has too many to write.
   EraOptions& era = config.cluster.options.era;
   era.max_own_logs = std::max<std::size_t>(era.max_own_logs, 3);

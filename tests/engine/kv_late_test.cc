@@ -52,11 +52,11 @@ struct Store : Bed {
         Log(EntryKind::kCommand, EncodeEnvelope({}, {}, command, machine.mode().era)));
   }
   // Through node 3, whose last fallback write has this timestamp.
-  TxnResult Submit(const Txn& txn, std::uint64_t last_fallback = 0) {
+  TxnResult Submit(const Txn& txn, std::uint64_t last_fallback = 0, bool is_version8 = true) {
     return TxnResultOf(
         Log(EntryKind::kCommand,
             EncodeEnvelope({}, {}, EncodeTxns({txn}, {.now_ms = 1}), machine.mode().era, {}, {},
-                           Submitter{OriginId(3), Stamp(last_fallback)})));
+                           Submitter{OriginId(3), Stamp(last_fallback), is_version8})));
   }
   void ExpireUpTo(std::uint64_t ms) { Log(EntryKind::kExpire, Encode(Expire{ms, is_version7})); }
   LateStatus Run(const LateEntry& entry) {
@@ -319,6 +319,25 @@ TEST(LateRule, ACommandThatAFallbackWriteHasOvertakenIsRefused) {
   EXPECT_EQ(store.Summary(), "later");
   store.Submit({{}, {PutOp{"k", "latest"}}, {}}, 10);
   EXPECT_EQ(store.Summary(), "latest");
+}
+
+TEST(LateRule, AForgottenCursorOvertakesOnlyCommandsOfVersion7) {
+  Store store;
+  store.is_version7 = true;
+  store.Allow();
+  const std::uint64_t boots = KvLimits().max_fallback_cursors + 1;
+  for (std::uint64_t boot = 1; boot <= boots; ++boot) {
+    LateWrites page = store.Page(0, 3, {EntryOf(boot, PutOf("k", "fallback", store.base()))});
+    page.origin.boot = BootId(boot);
+    ASSERT_EQ(store.Run(page), LateStatus::kDone);
+  }
+  const Txn put{{}, {PutOp{"k", "strong"}}, {}};
+  EXPECT_EQ(store.late().LastDecided(0, OriginId(3)), Stamp(boots));
+  EXPECT_EQ(store.Submit(put, boots - 1).status, ReplyStatus::kWrongEpoch);
+  EXPECT_EQ(store.Submit(put, boots, /*is_version8=*/false).status, ReplyStatus::kWrongEpoch);
+  EXPECT_EQ(store.Value(), "fallback");
+  store.Submit(put, boots);
+  EXPECT_EQ(store.Value(), "strong");
 }
 
 TEST(LateRule, AFallbackRefreshChangesOnlyTheExpiryTimeAndLosesToWritesInEitherOrder) {
