@@ -107,6 +107,7 @@ class GateTest(unittest.TestCase):
             all() {{ step a cases; }}; run_steps all""")
         self.assertIn('\n== failed\nasserts: FAIL\n    a.cc:7: Failure\n    Expected: 1\n', done.stdout)
         self.assertRegex(done.stdout, r'\ncrashes: FAIL\n(    early\n){14}    Segmentation fault\n\n== summary')
+        self.assertEqual(done.stdout.splitlines()[-4:-2], ['asserts: FAIL', 'crashes: FAIL'])
 
     def test_the_status_keeps_the_last_pass_and_shows_a_later_failure(self):
         first = self.commit()

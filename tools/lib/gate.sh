@@ -118,5 +118,6 @@ print_summary() {
   done
   printf '\n== summary (%d s)\n' $(($(date +%s) - steps_begun))
   cat "$table"
+  [ ! -s "$table.failed" ] || grep '^[^ ]' "$table.failed" # the names again, for a reader who sees only the end of the log
   totals 1 | awk '{ printf "\n%d passed, %d failed, %d skipped\n", $1, $2, $3; exit $2 != 0 }'
 }
