@@ -18,8 +18,8 @@ namespace {
 
 constexpr std::uint64_t kRowsOfScan = 10;  // where the client does not say
 constexpr std::uint64_t kRowsOfSample = 100;
-constexpr std::uint64_t kRowsOfSampleStep = 10;  // of a page that only leads to the next one
-constexpr int kPagesOfSample = 6;
+constexpr std::uint64_t kRowsOfSampleStep = 10;
+constexpr unsigned kStepsOfNewWalk = 6;
 constexpr std::size_t kReplyBytesPerKey = 8;
 constexpr std::size_t kMostPattern = 4096;
 // A pattern may be held against every byte of a key, and others wait meanwhile: a page ends after so many.
@@ -139,30 +139,59 @@ void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing,
   call.NoteStepBytes(listing->bytes + listing->keys.size() * sizeof(std::string));
 }
 
-// Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
-void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left,
-               const service::Result* previous = nullptr) {
-  const std::uint64_t rows = !best || pages_left == 0 ? kRowsOfSample : kRowsOfSampleStep;
-  call.SubmitStep(
-      ReadOfKeys(call, {std::move(from), ""}, rows, previous),
-      [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
-        if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
-        const OpResult& page = api::OnlyResult(result);
-        if (page.rows.empty() && !best)
-          return page.value ? SampleKey(call, *page.value, best, pages_left, &result) : out.Null();
-        const std::uint64_t random =
-            Mix(static_cast<std::uint64_t>(call.node().now.mono.ns) + Mix(call.commands()) +
-                static_cast<std::uint64_t>(pages_left));
-        const std::string& key =
-            page.rows.empty() ? *best : page.rows[random % page.rows.size()].key;
-        if (pages_left == 0 || (!best && !page.value)) return out.Bulk(key);
-        constexpr std::uint64_t kMaxStride = 16;
-        std::string next = key.substr(0, 1 + (random >> 32) % std::max<std::size_t>(key.size(), 1));
-        if (!next.empty())
-          next.back() = static_cast<char>(static_cast<std::uint64_t>(next.back()) +
-                                          (random >> 20) % kMaxStride);
-        SampleKey(call, std::move(next), key, pages_left - 1, &result);
-      });
+std::uint64_t RandomBits(const Session& call, std::uint64_t salt) {
+  return Mix(Mix(Mix(static_cast<std::uint64_t>(call.node().now.mono.ns)) + call.commands()) +
+             call.id().value() + Mix(salt));
+}
+
+// A prefix of the key, with another last byte. Most jumps count only if that prefix has keys: otherwise the walks would gather
+// behind the gaps between keys.
+KeySpan RandomJump(const std::string& key, std::uint64_t random) {
+  constexpr std::uint64_t kMaxStride = 16;
+  constexpr std::uint64_t kJumpsPerUnboundedJump = 10;
+  std::string prefix = key.substr(0, 1 + (random >> 32) % std::max<std::size_t>(key.size(), 1));
+  if (!prefix.empty())
+    prefix.back() =
+        static_cast<char>(static_cast<std::uint64_t>(prefix.back()) + random % kMaxStride);
+  const bool is_bounded = (random >> 8) % kJumpsPerUnboundedJump != 0;
+  return {prefix, is_bounded ? EndOfPrefix(prefix) : ""};
+}
+
+void StartWalk(Session& call, std::uint64_t walk, std::string from,
+               const service::Result* previous);
+
+// Reads at a random place near `key`, and at `key` in case that place is empty. Without `previous`, `key` is only a hint.
+void ContinueWalk(Session& call, std::uint64_t walk, const std::string& key, unsigned steps,
+                  const service::Result* previous) {
+  const std::uint64_t random = RandomBits(call, steps);
+  service::Execute read = ReadOfKeys(call, RandomJump(key, random), kRowsOfSampleStep, previous);
+  read.txn.Add(RangeOfKeys(call.node().view, {key, "", kRowsOfSampleStep}));
+  call.SubmitStep(std::move(read), [&call, walk, key, steps, random, is_hint = previous == nullptr](
+                                       const service::Result& result, ValueWriter& out) {
+    if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
+    const OpResults pages = std::get<TxnResult>(result.body).results;
+    const auto& rows = pages[pages.front().rows.empty() ? 1 : 0].rows;
+    if (rows.empty() && is_hint) return StartWalk(call, walk, "", &result);
+    const std::string& next = rows.empty() ? key : rows[Mix(random) % rows.size()].key;
+    if (steps > 1) return ContinueWalk(call, walk, next, steps - 1, &result);
+    call.sessions().key_walks.Keep(walk, result.group, next);
+    out.Bulk(next);
+  });
+}
+
+void StartWalk(Session& call, std::uint64_t walk, std::string from,
+               const service::Result* previous) {
+  call.SubmitStep(ReadOfKeys(call, {std::move(from), ""}, kRowsOfSample, previous),
+                  [&call, walk](const service::Result& result, ValueWriter& out) {
+                    if (const auto error = ResultError(call.node(), result))
+                      return out.Error(error->message());
+                    const OpResult& page = api::OnlyResult(result);
+                    if (page.rows.empty())
+                      return page.value ? StartWalk(call, walk, *page.value, &result) : out.Null();
+                    const std::string& key = page.rows[Mix(walk) % page.rows.size()].key;
+                    if (!page.value) return out.Bulk(key);
+                    ContinueWalk(call, walk, key, kStepsOfNewWalk, &result);
+                  });
 }
 
 // In a procedure: looks at `max_count` keys from `from` on. With an error the page is empty.
@@ -197,7 +226,14 @@ void RunKeys(Session& call, Words words) {
 }
 
 void RunRandomKey(Session& call, Words /*words*/) {
-  SampleKey(call, "", std::nullopt, kPagesOfSample);
+  const GroupId group = call.connection().scope().group;
+  const std::uint64_t walk = RandomBits(call, 0);
+  const std::optional<StateSummary> state = call.node().view.StateOf(group);
+  const std::string* const position = call.sessions().key_walks.Find(walk, group);
+  // The first page of a new walk has all keys of a small namespace, and so chooses uniformly.
+  if (position == nullptr || !state || state->size.rows <= kRowsOfSample)
+    return StartWalk(call, walk, "", nullptr);
+  ContinueWalk(call, walk, *position, 1, nullptr);
 }
 
 void ComputeKeys(Computation& call, Words words) {

@@ -28,6 +28,7 @@
 #include "net/resp/computation.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/expiry_counter.h"
+#include "net/resp/key_walks.h"
 #include "net/resp/known_names.h"
 #include "net/resp/port.h"
 #include "net/resp/scan_cursors.h"
@@ -59,6 +60,7 @@ struct Sessions {
   std::optional<FailedLookup> failed_lookup = {};              // the last one
   ServerStats stats = {};
   ExpiryCounter expiries = {};
+  KeyWalks key_walks = {};
   SharedCaches caches = {};
   KnownNames names = {};
   std::shared_ptr<script::Interpreter> interpreter = {};  // from the first script on

@@ -1,6 +1,7 @@
 // Scripts and other procedures, from RESP bytes to the state machine. redis_diff_test.cc compares their replies with Redis.
 #include <gtest/gtest.h>
 
+#include <map>
 #include <set>
 
 #include "tests/node/test_client.h"
@@ -194,6 +195,36 @@ TEST(Scripts, OnlyReadInAnEventualNamespace) {
   EXPECT_TRUE(refused.starts_with("-WRONGMODE"));
   EXPECT_NE(refused.find("NS.MODE default strong"), std::string::npos);
   EXPECT_EQ(client.Send("EXISTS k\n"), ":1\r\n");
+}
+
+TEST(Keyspace, RandomKeysComeFromAllOverTheNamespaceAndExist) {
+  TestClient client;
+  const auto write = [&client](const std::string& command, const std::string& prefix) {
+    std::vector<std::string> words = {command};
+    for (int i = 0; i < 1000; ++i) {
+      words.push_back(prefix + std::to_string(i));
+      if (command == "MSET") words.emplace_back("v");
+    }
+    client.Say(words);
+  };
+  const auto sample = [&client] {
+    std::map<std::string, std::set<std::string>> keys_by_prefix;
+    for (int i = 0; i < 2000; ++i) {
+      const std::string reply = client.Send("RANDOMKEY\n");
+      const std::string key = reply.substr(reply.find('\n') + 1);
+      keys_by_prefix[key.substr(0, key.find(':'))].insert(key);
+    }
+    return keys_by_prefix;
+  };
+  for (const char* const prefix : {"cart:", "order:", "user:"}) write("MSET", prefix);
+  auto sampled = sample();
+  EXPECT_EQ(sampled.size(), 3U);
+  for (const auto& [prefix, keys] : sampled) EXPECT_GT(keys.size(), 50U) << prefix;
+
+  for (const char* const prefix : {"order:", "user:"}) write("DEL", prefix);
+  sampled = sample();
+  EXPECT_EQ(sampled.size(), 1U);
+  EXPECT_GT(sampled["cart"].size(), 400U);
 }
 
 TEST(Keyspace, LargeNamespacesAreListedAndFlushedInPages) {
