@@ -308,24 +308,26 @@ class BlockedSocketTest(unittest.TestCase):
         return admin_api.metrics(self.cluster, 1).get(name, 0)
 
     def test_a_client_that_ends_while_its_calls_are_held_back_is_closed(self):
-        """The node stops reading once 16,384 frames wait."""
+        """The node stops reading once 16,384 frames wait, of which a few are from the setup."""
         bad_calls = [frame(h2.HEADERS, h2.END_HEADERS | h2.END_STREAM, stream, b'\x83') for stream in range(41, 34_041, 2)]
         self.connection.send(b''.join(bad_calls))
-        wait_until(lambda: self.metric('grpc_calls_total{code="13"}') >= 16_384, 'the calls have failed')
+        wait_until(lambda: self.metric('grpc_calls_total{code="13"}') >= 16_000, 'the calls have failed')
         self.connection.socket.shutdown(socket.SHUT_WR)
         wait_until(lambda: self.metric('grpc_connections') == 0, 'the connection is closed', 20)
 
     def test_a_call_beyond_a_goaway_that_has_not_left_is_not_applied(self):
+        address = self.connection.socket.getpeername()
+
         def has_stopped_listening():
             with socket.socket() as probe:
-                return probe.connect_ex(self.connection.socket.getpeername()) != 0
+                return probe.connect_ex(address) != 0
 
         self.cluster.processes[1].terminate()
         wait_until(has_stopped_listening, 'the node shuts down')
         self.connection.send(call(41, PUT, message(field(2, b'late') + field(3, b'value'))))
         time.sleep(0.2)
         last_streams = [struct.unpack('>II', one.payload)[0] for one in self.connection.frames() if one.type == h2.GOAWAY]
-        self.connection.socket.shutdown(socket.SHUT_RDWR)
+        self.connection.close()
         self.cluster.processes[1].wait(60)
         self.cluster.start(NODE, 1)
         with self.cluster.client(1) as client:

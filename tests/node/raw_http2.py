@@ -95,6 +95,9 @@ class Connection:
         return self
 
     def __exit__(self, *_):
+        self.close()
+
+    def close(self):
         self.input.close()
         self.socket.close()
 
