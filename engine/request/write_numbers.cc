@@ -22,8 +22,10 @@ std::optional<Submitter> SubmitterOf(const ReplicaContext& context, const Raft& 
   if (!raft.late().fallback.is_allowed || request.session != SessionId()) return std::nullopt;
   const WriterId writer = context.view().writer();
   if (writer == WriterId()) return std::nullopt;
-  return Submitter{writer.origin, LastFallbackStamp(context.view(), raft),
-                   context.step.version >= kClusterVersion8};
+  // Only where it matters: a node that has not stored the cluster version yet could still be rolled back to 0.6.0.
+  const bool is_version8 = context.step.version >= kClusterVersion8 &&
+                           raft.late().HasForgotten(raft.mode().era, writer.origin);
+  return Submitter{writer.origin, LastFallbackStamp(context.view(), raft), is_version8};
 }
 
 void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId session,

@@ -18,6 +18,12 @@ bool SaysItWaits(const Message& message) {
          has_flag(std::get_if<SnapshotReply>(&message));
 }
 
+bool HasSubmitterOfVersion8(const Entry& entry) {
+  Envelope envelope;
+  return entry.kind == EntryKind::kSizedCommand && DecodeEnvelope(entry, envelope) &&
+         envelope.submitter && envelope.submitter->is_version8;
+}
+
 bool HasTypedOperation(const Entry& entry) {
   Envelope envelope;
   TxnBatch batch;
@@ -71,6 +77,8 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, Index index
     ExpectVersion8(replica, "restart of the versions");
   if (committed_ < kClusterVersion8 && HasTypedOperation(entry))
     ExpectVersion8(replica, "typed operation");
+  if (committed_ < kClusterVersion8 && HasSubmitterOfVersion8(entry))
+    ExpectVersion8(replica, "submitter that ignores forgotten cursors");
   const bool is_first = group == kSystemGroup && index == Index(1);
   if (entry.kind != EntryKind::kClusterVersion) {
     verdicts_.Expect(Check::kVersionComesFirst, !is_first, [&] {
