@@ -54,6 +54,7 @@ SUBJECTS = [
     (KEYS | named(SINGLE, 'switch_mode clear_late_writes'), 'fallback late_writes'),
     (named(SINGLE, 'allow_fallback deny_fallback start_fallback'), 'fallback'),
     (named(SINGLE, 'get put delete expiring_put set_expiry put_if_absent'), 'fallback_sessions'),
+    (named(SINGLE, 'get put delete'), 'fallback_restarts'),
     (named(SINGLE, 'set_quota'), 'quotas'),
     (REFRESHES | named(PIPELINED, 'fields') | named(SINGLE, 'lww_hashes'), 'connections hashes swarm'),
     (named(PIPELINED, 'fields'), 'connections_upgrade'),
