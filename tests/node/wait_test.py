@@ -60,8 +60,8 @@ class WaitTest(unittest.TestCase):
         gone.socket.sendall(common.request('SET', 'b', 1) + common.request('WAIT', 2, 0))
         gone.socket.close()
         killed = self.client()
-        number = killed.ask(('CLIENT', 'ID'))[1:-2]
-        killed.socket.sendall(common.request('WAIT', 9, 0))
+        killed.socket.sendall(common.request('CLIENT', 'ID') + common.request('WAIT', 9, 0))
+        number = killed.take(1)[1:-2]  # so the node has read the WAIT too, and closing will not reset the connection
         self.assertEqual(client.ask(('CLIENT', 'KILL', 'ID', number)), ':1\r\n')
         self.assertRegex(killed.socket.recv(100).decode(), r'^(:\d\r\n)?$')
 
