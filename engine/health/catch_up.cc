@@ -247,9 +247,11 @@ void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime no
     const VersionVector merged = era->logs().merged();
     for (const OriginAt& at : merged.origins()) progress += at.seq.value();
   }
+  // While an era is open, a follower's own clients can wait for the verdicts among its entries.
+  const bool awaits_commits = raft.leads() || raft.late().is_open();
   // Behind a fence, every replica lacks the entry that ends the pause, whether or not it has heard of it.
   const bool lacks = group.round || raft.mode().phase > Phase::kPredrain ||
-                     (raft.leads() && raft.applied() < raft.log().last().index);
+                     (awaits_commits && raft.applied() < raft.log().last().index);
   const bool has_gained = std::exchange(group.progress, progress) != progress;
   // A mere change of leader does not restart the time, or repeated changes would hide a stall for good.
   if (!lacks || has_gained || was_reported_leaderless) group.stalled_since = kNever;
